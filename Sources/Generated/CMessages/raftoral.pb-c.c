@@ -277,6 +277,51 @@ void   raftoral__probe_group_response__free_unpacked
   assert(message->base.descriptor == &raftoral__probe_group_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__fail_refused_task_request__init
+                     (Raftoral__FailRefusedTaskRequest         *message)
+{
+  static const Raftoral__FailRefusedTaskRequest init_value = RAFTORAL__FAIL_REFUSED_TASK_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__fail_refused_task_request__get_packed_size
+                     (const Raftoral__FailRefusedTaskRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__fail_refused_task_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__fail_refused_task_request__pack
+                     (const Raftoral__FailRefusedTaskRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__fail_refused_task_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__fail_refused_task_request__pack_to_buffer
+                     (const Raftoral__FailRefusedTaskRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__fail_refused_task_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__FailRefusedTaskRequest *
+       raftoral__fail_refused_task_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__FailRefusedTaskRequest *)
+     protobuf_c_message_unpack (&raftoral__fail_refused_task_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__fail_refused_task_request__free_unpacked
+                     (Raftoral__FailRefusedTaskRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__fail_refused_task_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__find_task_request__init
                      (Raftoral__FindTaskRequest         *message)
 {
@@ -5468,7 +5513,7 @@ const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor =
   (ProtobufCMessageInit) raftoral__forwarded_call__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[15] =
+static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[16] =
 {
   {
     "group_id",
@@ -5495,12 +5540,12 @@ static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "is_for_group",
+    "is_abandoned_answer",
     3,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_BOOL,
     0,   /* quantifier_offset */
-    offsetof(Raftoral__CallRouting, is_for_group),
+    offsetof(Raftoral__CallRouting, is_abandoned_answer),
     NULL,
     NULL,
     0,             /* flags */
@@ -5650,12 +5695,24 @@ static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "obstacle_to_waiting",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, obstacle_to_waiting),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__call_routing__field_indices_by_name[] = {
   14,   /* field[14] = client_name */
   1,   /* field[1] = cluster_id */
   0,   /* field[0] = group_id */
-  2,   /* field[2] = is_for_group */
+  2,   /* field[2] = is_abandoned_answer */
   3,   /* field[3] = is_for_leader */
   10,   /* field[10] = lacks_cluster_role */
   6,   /* field[6] = log_milliseconds */
@@ -5663,6 +5720,7 @@ static const unsigned raftoral__call_routing__field_indices_by_name[] = {
   5,   /* field[5] = namespace_ordinal */
   7,   /* field[7] = needs_admission */
   8,   /* field[8] = needs_quota */
+  15,   /* field[15] = obstacle_to_waiting */
   9,   /* field[9] = principal */
   13,   /* field[13] = supported_features */
   11,   /* field[11] = traceparent */
@@ -5671,7 +5729,7 @@ static const unsigned raftoral__call_routing__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__call_routing__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 15 }
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor raftoral__call_routing__descriptor =
 {
@@ -5681,7 +5739,7 @@ const ProtobufCMessageDescriptor raftoral__call_routing__descriptor =
   "Raftoral__CallRouting",
   "raftoral",
   sizeof(Raftoral__CallRouting),
-  15,
+  16,
   raftoral__call_routing__field_descriptors,
   raftoral__call_routing__field_indices_by_name,
   1,  raftoral__call_routing__number_ranges,
@@ -5706,7 +5764,7 @@ const ProtobufCMessageDescriptor raftoral__probe_group_request__descriptor =
   (ProtobufCMessageInit) raftoral__probe_group_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__probe_group_response__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__probe_group_response__field_descriptors[4] =
 {
   {
     "cluster_id",
@@ -5744,16 +5802,29 @@ static const ProtobufCFieldDescriptor raftoral__probe_group_response__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_fit",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ProbeGroupResponse, is_fit),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__probe_group_response__field_indices_by_name[] = {
   0,   /* field[0] = cluster_id */
   1,   /* field[1] = group_id */
+  3,   /* field[3] = is_fit */
   2,   /* field[2] = leader_node_id */
 };
 static const ProtobufCIntRange raftoral__probe_group_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__probe_group_response__descriptor =
 {
@@ -5763,11 +5834,62 @@ const ProtobufCMessageDescriptor raftoral__probe_group_response__descriptor =
   "Raftoral__ProbeGroupResponse",
   "raftoral",
   sizeof(Raftoral__ProbeGroupResponse),
-  3,
+  4,
   raftoral__probe_group_response__field_descriptors,
   raftoral__probe_group_response__field_indices_by_name,
   1,  raftoral__probe_group_response__number_ranges,
   (ProtobufCMessageInit) raftoral__probe_group_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__fail_refused_task_request__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FailRefusedTaskRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FailRefusedTaskRequest, request),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__fail_refused_task_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = request */
+};
+static const ProtobufCIntRange raftoral__fail_refused_task_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__fail_refused_task_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.FailRefusedTaskRequest",
+  "FailRefusedTaskRequest",
+  "Raftoral__FailRefusedTaskRequest",
+  "raftoral",
+  sizeof(Raftoral__FailRefusedTaskRequest),
+  2,
+  raftoral__fail_refused_task_request__field_descriptors,
+  raftoral__fail_refused_task_request__field_indices_by_name,
+  1,  raftoral__fail_refused_task_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__fail_refused_task_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__find_task_request__field_descriptors[2] =
@@ -5821,7 +5943,7 @@ const ProtobufCMessageDescriptor raftoral__find_task_request__descriptor =
   (ProtobufCMessageInit) raftoral__find_task_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__find_task_response__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__find_task_response__field_descriptors[2] =
 {
   {
     "namespace",
@@ -5835,14 +5957,27 @@ static const ProtobufCFieldDescriptor raftoral__find_task_response__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "split_group_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FindTaskResponse, split_group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__find_task_response__field_indices_by_name[] = {
   0,   /* field[0] = namespace */
+  1,   /* field[1] = split_group_id */
 };
 static const ProtobufCIntRange raftoral__find_task_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raftoral__find_task_response__descriptor =
 {
@@ -5852,14 +5987,14 @@ const ProtobufCMessageDescriptor raftoral__find_task_response__descriptor =
   "Raftoral__FindTaskResponse",
   "raftoral",
   sizeof(Raftoral__FindTaskResponse),
-  1,
+  2,
   raftoral__find_task_response__field_descriptors,
   raftoral__find_task_response__field_indices_by_name,
   1,  raftoral__find_task_response__number_ranges,
   (ProtobufCMessageInit) raftoral__find_task_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__forwarded_answer__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__forwarded_answer__field_descriptors[10] =
 {
   {
     "response",
@@ -5957,12 +6092,38 @@ static const ProtobufCFieldDescriptor raftoral__forwarded_answer__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_fit",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ForwardedAnswer, is_fit),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "forbids_repetition",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ForwardedAnswer, forbids_repetition),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__forwarded_answer__field_indices_by_name[] = {
   1,   /* field[1] = code */
   3,   /* field[3] = details */
   4,   /* field[4] = detour */
+  9,   /* field[9] = forbids_repetition */
   7,   /* field[7] = has_counted */
+  8,   /* field[8] = is_fit */
   5,   /* field[5] = leader_node_id */
   6,   /* field[6] = log_milliseconds */
   2,   /* field[2] = message */
@@ -5971,7 +6132,7 @@ static const unsigned raftoral__forwarded_answer__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__forwarded_answer__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__forwarded_answer__descriptor =
 {
@@ -5981,7 +6142,7 @@ const ProtobufCMessageDescriptor raftoral__forwarded_answer__descriptor =
   "Raftoral__ForwardedAnswer",
   "raftoral",
   sizeof(Raftoral__ForwardedAnswer),
-  8,
+  10,
   raftoral__forwarded_answer__field_descriptors,
   raftoral__forwarded_answer__field_indices_by_name,
   1,  raftoral__forwarded_answer__number_ranges,
@@ -14761,7 +14922,7 @@ const ProtobufCEnumDescriptor raftoral__id_conflict__descriptor =
   raftoral__id_conflict__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[12] =
+static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[13] =
 {
   { "SendMessage", &raftoral__raft_message__descriptor, &raftoral__message_response__descriptor },
   { "Discover", &raftoral__discovery_request__descriptor, &raftoral__discovery_response__descriptor },
@@ -14774,10 +14935,12 @@ static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptor
   { "Forward", &raftoral__forwarded_call__descriptor, &raftoral__forwarded_answer__descriptor },
   { "ProbeGroup", &raftoral__probe_group_request__descriptor, &raftoral__probe_group_response__descriptor },
   { "FindTask", &raftoral__find_task_request__descriptor, &raftoral__find_task_response__descriptor },
+  { "FailRefusedTask", &raftoral__fail_refused_task_request__descriptor, &raftoral__message_response__descriptor },
   { "RunNexusTask", &raftoral__run_nexus_task_request__descriptor, &raftoral__run_nexus_task_response__descriptor },
 };
 const unsigned raftoral__raft_service__method_indices_by_name[] = {
   1,        /* Discover */
+  11,        /* FailRefusedTask */
   10,        /* FindTask */
   8,        /* Forward */
   6,        /* Handshake */
@@ -14786,7 +14949,7 @@ const unsigned raftoral__raft_service__method_indices_by_name[] = {
   9,        /* ProbeGroup */
   4,        /* ReadImage */
   7,        /* ReportInstances */
-  11,        /* RunNexusTask */
+  12,        /* RunNexusTask */
   0,        /* SendMessage */
   3         /* StreamMessages */
 };
@@ -14797,7 +14960,7 @@ const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
   "RaftService",
   "Raftoral__RaftService",
   "raftoral",
-  12,
+  13,
   raftoral__raft_service__method_descriptors,
   raftoral__raft_service__method_indices_by_name
 };
@@ -14889,13 +15052,21 @@ void raftoral__raft_service__find_task(ProtobufCService *service,
   assert(service->descriptor == &raftoral__raft_service__descriptor);
   service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__raft_service__fail_refused_task(ProtobufCService *service,
+                                               const Raftoral__FailRefusedTaskRequest *input,
+                                               Raftoral__MessageResponse_Closure closure,
+                                               void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
                                             const Raftoral__RunNexusTaskRequest *input,
                                             Raftoral__RunNexusTaskResponse_Closure closure,
                                             void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                    Raftoral__RaftService_ServiceDestroy destroy)

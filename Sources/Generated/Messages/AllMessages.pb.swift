@@ -88,6 +88,7 @@ package enum AllMessages {
         CallRouting.self,
         ProbeGroupRequest.self,
         ProbeGroupResponse.self,
+        FailRefusedTaskRequest.self,
         FindTaskRequest.self,
         FindTaskResponse.self,
         ForwardedAnswer.self,

@@ -258,8 +258,8 @@ extension ForwardedCall: ProtobufMessage {
 public struct CallRouting: WireMessage {
     public var groupID: GroupID
     public var clusterID: String
-    /// The sender has chosen the group, whichever namespace the request names.
-    public var isForGroup: Bool
+    /// The request is the answer to a poll whose worker has gone.
+    public var isAbandonedAnswer: Bool
     public var isForLeader: Bool
     /// The namespace that the group must own, by name or by its number plus 1.
     public var namespace: String
@@ -271,16 +271,18 @@ public struct CallRouting: WireMessage {
     public var needsQuota: Bool
     /// Temporal.api.common.v1.Principal.
     public var principal: [UInt8]
-    /// The caller has the method's role only for its namespace.
+    /// The caller is an admin only of its namespace.
     public var lacksClusterRole: Bool
     public var trace: Optional<TraceContext>
     public var supportedFeatures: String
     public var clientName: String
+    /// Why the client's connection has no room for a long wait.
+    public var obstacleToWaiting: String
 
-    public init(groupID: GroupID = 0, clusterID: String = "", isForGroup: Bool = false, isForLeader: Bool = false, namespace: String = "", namespaceOrdinal: UInt64 = 0, logMilliseconds: Int64 = 0, needsAdmission: Bool = false, needsQuota: Bool = false, principal: [UInt8] = [], lacksClusterRole: Bool = false, trace: TraceContext? = nil, supportedFeatures: String = "", clientName: String = "") {
+    public init(groupID: GroupID = 0, clusterID: String = "", isAbandonedAnswer: Bool = false, isForLeader: Bool = false, namespace: String = "", namespaceOrdinal: UInt64 = 0, logMilliseconds: Int64 = 0, needsAdmission: Bool = false, needsQuota: Bool = false, principal: [UInt8] = [], lacksClusterRole: Bool = false, trace: TraceContext? = nil, supportedFeatures: String = "", clientName: String = "", obstacleToWaiting: String = "") {
         self.groupID = groupID
         self.clusterID = clusterID
-        self.isForGroup = isForGroup
+        self.isAbandonedAnswer = isAbandonedAnswer
         self.isForLeader = isForLeader
         self.namespace = namespace
         self.namespaceOrdinal = namespaceOrdinal
@@ -292,6 +294,7 @@ public struct CallRouting: WireMessage {
         self.trace = trace
         self.supportedFeatures = supportedFeatures
         self.clientName = clientName
+        self.obstacleToWaiting = obstacleToWaiting
     }
 }
 
@@ -312,7 +315,7 @@ extension CallRouting: ProtobufMessage {
         self.init(
             groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.CallRouting.group_id"),
             clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.CallRouting.cluster_id"),
-            isForGroup: raw.pointee.is_for_group != 0,
+            isAbandonedAnswer: raw.pointee.is_abandoned_answer != 0,
             isForLeader: raw.pointee.is_for_leader != 0,
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.CallRouting.namespace"),
             namespaceOrdinal: raw.pointee.namespace_ordinal,
@@ -323,11 +326,13 @@ extension CallRouting: ProtobufMessage {
             lacksClusterRole: raw.pointee.lacks_cluster_role != 0,
             trace: TraceContext(traceparent: try FieldReader.text(raw.pointee.traceparent, "raftoral.CallRouting.traceparent"), tracestate: try FieldReader.text(raw.pointee.tracestate, "raftoral.CallRouting.tracestate")),
             supportedFeatures: try FieldReader.text(raw.pointee.supported_features, "raftoral.CallRouting.supported_features"),
-            clientName: try FieldReader.text(raw.pointee.client_name, "raftoral.CallRouting.client_name"))
+            clientName: try FieldReader.text(raw.pointee.client_name, "raftoral.CallRouting.client_name"),
+            obstacleToWaiting: try FieldReader.text(raw.pointee.obstacle_to_waiting, "raftoral.CallRouting.obstacle_to_waiting"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.obstacleToWaiting.isEmpty { writer.text(16, self.obstacleToWaiting) }
         if !self.clientName.isEmpty { writer.text(15, self.clientName) }
         if !self.supportedFeatures.isEmpty { writer.text(14, self.supportedFeatures) }
         if !(self.trace?.tracestate ?? "").isEmpty { writer.text(13, (self.trace?.tracestate ?? "")) }
@@ -340,7 +345,7 @@ extension CallRouting: ProtobufMessage {
         if self.namespaceOrdinal != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.namespaceOrdinal)) }
         if !self.namespace.isEmpty { writer.text(5, self.namespace) }
         if self.isForLeader { writer.varint(4, self.isForLeader ? 1 : 0) }
-        if self.isForGroup { writer.varint(3, self.isForGroup ? 1 : 0) }
+        if self.isAbandonedAnswer { writer.varint(3, self.isAbandonedAnswer ? 1 : 0) }
         if !self.clusterID.isEmpty { writer.text(2, self.clusterID) }
         if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
     }
@@ -375,14 +380,17 @@ extension ProbeGroupRequest: ProtobufMessage {
 
 public struct ProbeGroupResponse: WireMessage {
     public var clusterID: String
-    /// The workflow group that the node is ready to serve; 0: none.
+    /// The workflow group of the node; 0: it only forwards.
     public var groupID: GroupID
     public var leaderNodeID: NodeID
+    /// It has a leader, has caught up, and has its lease.
+    public var isFit: Bool
 
-    public init(clusterID: String = "", groupID: GroupID = 0, leaderNodeID: NodeID = 0) {
+    public init(clusterID: String = "", groupID: GroupID = 0, leaderNodeID: NodeID = 0, isFit: Bool = false) {
         self.clusterID = clusterID
         self.groupID = groupID
         self.leaderNodeID = leaderNodeID
+        self.isFit = isFit
     }
 }
 
@@ -403,14 +411,53 @@ extension ProbeGroupResponse: ProtobufMessage {
         self.init(
             clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.ProbeGroupResponse.cluster_id"),
             groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.ProbeGroupResponse.group_id"),
-            leaderNodeID: try FieldReader.identifier(raw.pointee.leader_node_id, "raftoral.ProbeGroupResponse.leader_node_id"))
+            leaderNodeID: try FieldReader.identifier(raw.pointee.leader_node_id, "raftoral.ProbeGroupResponse.leader_node_id"),
+            isFit: raw.pointee.is_fit != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isFit { writer.varint(4, self.isFit ? 1 : 0) }
         if self.leaderNodeID.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.leaderNodeID.rawValue)) }
         if self.groupID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
         if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
+    }
+}
+
+public struct FailRefusedTaskRequest: WireMessage {
+    public var namespace: String
+    /// Temporal.api.workflowservice.v1.RespondWorkflowTaskFailedRequest.
+    public var request: [UInt8]
+
+    public init(namespace: String = "", request: [UInt8] = []) {
+        self.namespace = namespace
+        self.request = request
+    }
+}
+
+extension FailRefusedTaskRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__FailRefusedTaskRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__fail_refused_task_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.FailRefusedTaskRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__fail_refused_task_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.FailRefusedTaskRequest.namespace"),
+            request: FieldReader.bytes(raw.pointee.request))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.request.isEmpty { writer.bytes(2, self.request) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -455,9 +502,12 @@ extension FindTaskRequest: ProtobufMessage {
 public struct FindTaskResponse: WireMessage {
     /// Empty: the group does not have the task.
     public var namespace: String
+    /// The group that its last split has made; 0: none.
+    public var splitGroupID: GroupID
 
-    public init(namespace: String = "") {
+    public init(namespace: String = "", splitGroupID: GroupID = 0) {
         self.namespace = namespace
+        self.splitGroupID = splitGroupID
     }
 }
 
@@ -476,11 +526,13 @@ extension FindTaskResponse: ProtobufMessage {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.FindTaskResponse.namespace"))
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.FindTaskResponse.namespace"),
+            splitGroupID: try FieldReader.identifier(raw.pointee.split_group_id, "raftoral.FindTaskResponse.split_group_id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.splitGroupID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.splitGroupID.rawValue)) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
@@ -500,8 +552,12 @@ public struct ForwardedAnswer: WireMessage {
     public var logMilliseconds: Int64
     /// The call has counted for its namespace's quota.
     public var hasCounted: Bool
+    /// As in ProbeGroupResponse.
+    public var isFit: Bool
+    /// The request could mean something else later, so its answer cannot be postponed.
+    public var forbidsRepetition: Bool
 
-    public init(response: [UInt8] = [], code: UInt32 = 0, message: String = "", details: [UInt8] = [], detour: Detour = .noDetour, leaderNodeID: NodeID = 0, logMilliseconds: Int64 = 0, hasCounted: Bool = false) {
+    public init(response: [UInt8] = [], code: UInt32 = 0, message: String = "", details: [UInt8] = [], detour: Detour = .noDetour, leaderNodeID: NodeID = 0, logMilliseconds: Int64 = 0, hasCounted: Bool = false, isFit: Bool = false, forbidsRepetition: Bool = false) {
         self.response = response
         self.code = code
         self.message = message
@@ -510,6 +566,8 @@ public struct ForwardedAnswer: WireMessage {
         self.leaderNodeID = leaderNodeID
         self.logMilliseconds = logMilliseconds
         self.hasCounted = hasCounted
+        self.isFit = isFit
+        self.forbidsRepetition = forbidsRepetition
     }
 }
 
@@ -535,11 +593,15 @@ extension ForwardedAnswer: ProtobufMessage {
             detour: Detour(rawValue: Int32(truncatingIfNeeded: raw.pointee.detour.rawValue)),
             leaderNodeID: try FieldReader.identifier(raw.pointee.leader_node_id, "raftoral.ForwardedAnswer.leader_node_id"),
             logMilliseconds: raw.pointee.log_milliseconds,
-            hasCounted: raw.pointee.has_counted != 0)
+            hasCounted: raw.pointee.has_counted != 0,
+            isFit: raw.pointee.is_fit != 0,
+            forbidsRepetition: raw.pointee.forbids_repetition != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.forbidsRepetition { writer.varint(10, self.forbidsRepetition ? 1 : 0) }
+        if self.isFit { writer.varint(9, self.isFit ? 1 : 0) }
         if self.hasCounted { writer.varint(8, self.hasCounted ? 1 : 0) }
         if self.logMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.logMilliseconds)) }
         if self.leaderNodeID.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.leaderNodeID.rawValue)) }
@@ -5410,6 +5472,7 @@ public enum RaftServicePath {
     public static let forward = "/raftoral.RaftService/Forward"
     public static let probeGroup = "/raftoral.RaftService/ProbeGroup"
     public static let findTask = "/raftoral.RaftService/FindTask"
+    public static let failRefusedTask = "/raftoral.RaftService/FailRefusedTask"
     public static let runNexusTask = "/raftoral.RaftService/RunNexusTask"
 }
 
@@ -5461,6 +5524,12 @@ extension ProbeGroupRequest: MethodRequest {
 extension FindTaskRequest: MethodRequest {
     package typealias Answer = FindTaskResponse
     package static var methodPath: String { RaftServicePath.findTask }
+}
+
+extension FailRefusedTaskRequest: MethodRequest {
+    package typealias Answer = MessageResponse
+    package static var methodPath: String { RaftServicePath.failRefusedTask }
+    package var requestedNamespace: String { namespace }
 }
 
 extension RunNexusTaskRequest: MethodRequest {

@@ -21,6 +21,7 @@ typedef struct Raftoral__ForwardedCall Raftoral__ForwardedCall;
 typedef struct Raftoral__CallRouting Raftoral__CallRouting;
 typedef struct Raftoral__ProbeGroupRequest Raftoral__ProbeGroupRequest;
 typedef struct Raftoral__ProbeGroupResponse Raftoral__ProbeGroupResponse;
+typedef struct Raftoral__FailRefusedTaskRequest Raftoral__FailRefusedTaskRequest;
 typedef struct Raftoral__FindTaskRequest Raftoral__FindTaskRequest;
 typedef struct Raftoral__FindTaskResponse Raftoral__FindTaskResponse;
 typedef struct Raftoral__ForwardedAnswer Raftoral__ForwardedAnswer;
@@ -308,9 +309,9 @@ struct  Raftoral__CallRouting
   uint64_t group_id;
   char *cluster_id;
   /*
-   * the sender has chosen the group, whichever namespace the request names
+   * the request is the answer to a poll whose worker has gone
    */
-  protobuf_c_boolean is_for_group;
+  protobuf_c_boolean is_abandoned_answer;
   protobuf_c_boolean is_for_leader;
   /*
    * The namespace that the group must own, by name or by its number plus 1.
@@ -331,17 +332,21 @@ struct  Raftoral__CallRouting
    */
   ProtobufCBinaryData principal;
   /*
-   * the caller has the method's role only for its namespace
+   * the caller is an admin only of its namespace
    */
   protobuf_c_boolean lacks_cluster_role;
   char *traceparent;
   char *tracestate;
   char *supported_features;
   char *client_name;
+  /*
+   * why the client's connection has no room for a long wait
+   */
+  char *obstacle_to_waiting;
 };
 #define RAFTORAL__CALL_ROUTING__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__call_routing__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, {0,NULL}, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, {0,NULL}, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__ProbeGroupRequest
@@ -358,14 +363,32 @@ struct  Raftoral__ProbeGroupResponse
   ProtobufCMessage base;
   char *cluster_id;
   /*
-   * the workflow group that the node is ready to serve; 0: none
+   * the workflow group of the node; 0: it only forwards
    */
   uint64_t group_id;
   uint64_t leader_node_id;
+  /*
+   * it has a leader, has caught up, and has its lease
+   */
+  protobuf_c_boolean is_fit;
 };
 #define RAFTORAL__PROBE_GROUP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__probe_group_response__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, 0 }
+
+
+struct  Raftoral__FailRefusedTaskRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  /*
+   * temporal.api.workflowservice.v1.RespondWorkflowTaskFailedRequest
+   */
+  ProtobufCBinaryData request;
+};
+#define RAFTORAL__FAIL_REFUSED_TASK_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__fail_refused_task_request__descriptor) \
+    , (char *)protobuf_c_empty_string, {0,NULL} }
 
 
 struct  Raftoral__FindTaskRequest
@@ -392,10 +415,14 @@ struct  Raftoral__FindTaskResponse
    * empty: the group does not have the task
    */
   char *namespace_;
+  /*
+   * the group that its last split has made; 0: none
+   */
+  uint64_t split_group_id;
 };
 #define RAFTORAL__FIND_TASK_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__find_task_response__descriptor) \
-    , (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__ForwardedAnswer
@@ -427,10 +454,18 @@ struct  Raftoral__ForwardedAnswer
    * the call has counted for its namespace's quota
    */
   protobuf_c_boolean has_counted;
+  /*
+   * as in ProbeGroupResponse
+   */
+  protobuf_c_boolean is_fit;
+  /*
+   * the request could mean something else later, so its answer cannot be postponed
+   */
+  protobuf_c_boolean forbids_repetition;
 };
 #define RAFTORAL__FORWARDED_ANSWER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__forwarded_answer__descriptor) \
-    , {0,NULL}, 0, (char *)protobuf_c_empty_string, {0,NULL}, RAFTORAL__DETOUR__NO_DETOUR, 0, 0, 0 }
+    , {0,NULL}, 0, (char *)protobuf_c_empty_string, {0,NULL}, RAFTORAL__DETOUR__NO_DETOUR, 0, 0, 0, 0, 0 }
 
 
 /*
@@ -2965,6 +3000,25 @@ Raftoral__ProbeGroupResponse *
 void   raftoral__probe_group_response__free_unpacked
                      (Raftoral__ProbeGroupResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__FailRefusedTaskRequest methods */
+void   raftoral__fail_refused_task_request__init
+                     (Raftoral__FailRefusedTaskRequest         *message);
+size_t raftoral__fail_refused_task_request__get_packed_size
+                     (const Raftoral__FailRefusedTaskRequest   *message);
+size_t raftoral__fail_refused_task_request__pack
+                     (const Raftoral__FailRefusedTaskRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__fail_refused_task_request__pack_to_buffer
+                     (const Raftoral__FailRefusedTaskRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__FailRefusedTaskRequest *
+       raftoral__fail_refused_task_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__fail_refused_task_request__free_unpacked
+                     (Raftoral__FailRefusedTaskRequest *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__FindTaskRequest methods */
 void   raftoral__find_task_request__init
                      (Raftoral__FindTaskRequest         *message);
@@ -5093,6 +5147,9 @@ typedef void (*Raftoral__ProbeGroupRequest_Closure)
 typedef void (*Raftoral__ProbeGroupResponse_Closure)
                  (const Raftoral__ProbeGroupResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__FailRefusedTaskRequest_Closure)
+                 (const Raftoral__FailRefusedTaskRequest *message,
+                  void *closure_data);
 typedef void (*Raftoral__FindTaskRequest_Closure)
                  (const Raftoral__FindTaskRequest *message,
                   void *closure_data);
@@ -5492,6 +5549,10 @@ struct Raftoral__RaftService_Service
                     const Raftoral__FindTaskRequest *input,
                     Raftoral__FindTaskResponse_Closure closure,
                     void *closure_data);
+  void (*fail_refused_task)(Raftoral__RaftService_Service *service,
+                            const Raftoral__FailRefusedTaskRequest *input,
+                            Raftoral__MessageResponse_Closure closure,
+                            void *closure_data);
   void (*run_nexus_task)(Raftoral__RaftService_Service *service,
                          const Raftoral__RunNexusTaskRequest *input,
                          Raftoral__RunNexusTaskResponse_Closure closure,
@@ -5515,6 +5576,7 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
       function_prefix__ ## forward,\
       function_prefix__ ## probe_group,\
       function_prefix__ ## find_task,\
+      function_prefix__ ## fail_refused_task,\
       function_prefix__ ## run_nexus_task  }
 void raftoral__raft_service__send_message(ProtobufCService *service,
                                           const Raftoral__RaftMessage *input,
@@ -5560,6 +5622,10 @@ void raftoral__raft_service__find_task(ProtobufCService *service,
                                        const Raftoral__FindTaskRequest *input,
                                        Raftoral__FindTaskResponse_Closure closure,
                                        void *closure_data);
+void raftoral__raft_service__fail_refused_task(ProtobufCService *service,
+                                               const Raftoral__FailRefusedTaskRequest *input,
+                                               Raftoral__MessageResponse_Closure closure,
+                                               void *closure_data);
 void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
                                             const Raftoral__RunNexusTaskRequest *input,
                                             Raftoral__RunNexusTaskResponse_Closure closure,
@@ -5897,6 +5963,7 @@ extern const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__call_routing__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__probe_group_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__probe_group_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__fail_refused_task_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__find_task_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__find_task_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__forwarded_answer__descriptor;

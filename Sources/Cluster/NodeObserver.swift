@@ -52,6 +52,9 @@ public struct AppliedObservation {
     /// In force when the entry was applied.
     public let configuration: ConfState
     package let machine: any StateMachine
+
+    /// Nil for an entry of a workflow group.
+    package var membership: MembershipState? { (machine as? MembershipMachine)?.state }
 }
 
 /// What can be seen of one group between turns. Refers to the group: what it tells is of the moment it is asked.

@@ -12,9 +12,10 @@ import RaftoralWorkflows
 extension Node {
     package var observedChecksums: [GetChecksumsResponse] { cluster.verifiedParts }
 
+    /// A spare node has only group 0.
     public var observedGroups: [GroupObservation] {
         var groups: [GroupObservation] = []
-        observeGroups { groups.append($0) }
+        observeGroups { if $0.id != .spare { groups.append($0) } }
         return groups
     }
 
@@ -87,7 +88,7 @@ extension Node {
 
     /// A Swift run with all of its checkpoints.
     public func observedRun(_ id: RunID) -> WorkflowRun? {
-        id.group == workflows.group.id ? (try? wholeRun(.index(id.index)))?.wholeFunction : nil
+        id == workflows.engine.runID(at: id.index) ? (try? wholeRun(.index(id.index)))?.wholeFunction : nil
     }
 
     public func observedNewestRun(workflowID: String, in group: GroupID) -> WorkflowRun? {
@@ -113,7 +114,7 @@ extension Node {
     /// Ends the node without telling any other.
     public func abandon() { cluster.close() }
 
-    public var observedMembers: [NodeID] { workflows.group.members }
+    public var observedMembers: [NodeID] { cluster.membership.members.map(\.nodeID) }
 }
 
 @_spi(Simulation)

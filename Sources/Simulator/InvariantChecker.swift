@@ -1,6 +1,7 @@
 import Glibc
 import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
+import RaftoralClusterClient
 import RaftoralEngine
 import RaftoralModel
 @_spi(Simulation) import RaftoralNode
@@ -103,8 +104,10 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     private var compared: [GroupID: LogIndex] = [:]
     /// When a leader last took the time from the time of day, because no node knew it any more.
     private(set) var guessedTimeAt: Nanoseconds = 0
-    /// What any node has applied in the group of workflows, in order.
-    private(set) var entries: [Entry] = []
+    private var logs: [GroupID: [Entry]] = [:]
+    private(set) lazy var groups = GroupChecker(self)
+    /// Only a cluster that may get several groups pays for their rules.
+    var checksGroups = false
     private(set) var entryCount = 0
     private(set) var installedSnapshotCount = 0
     private(set) var leaderCount = 0
@@ -114,6 +117,12 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     var onLeaseCheckPassed: (NodeID) -> Void = { _ in }
 
     init(world: SimulatedWorld) { self.world = world }
+
+    /// What any node has applied in group 1, in order.
+    var entries: [Entry] { entries(of: .firstWorkflows) }
+
+    /// The entries of a group that a split has made begin with those of its source.
+    func entries(of group: GroupID) -> [Entry] { logs[group] ?? [] }
 
     func fail(_ invariant: String, _ detail: String) {
         guard violation == nil else { return }
@@ -131,12 +140,13 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     /// A new cluster takes the place of the old one, with terms and logs of its own.
     func forgetCluster() {
         (leaders, applied, highestApplied, replicas, commits, compared) = ([:], [:], [:], [:], [:], [:])
+        groups = GroupChecker(self)
     }
 
     /// A restore takes the runs back in time, so they may record other results and end again.
-    func forgetRuns() { (records, endings, entries) = ([:], [:], []) }
+    func forgetRuns() { (records, endings, logs) = ([:], [:], [:]) }
 
-    /// What `observe` needs for the node, for one life of it.
+    /// What `observe` needs for the node, until it ends or changes its group.
     func watch(_ node: Node) -> NodeWatch {
         // It was not among those that were compared.
         compared = [:]
@@ -157,7 +167,7 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     func observe(_ node: Node, _ watch: NodeWatch) {
         var index = 0
         node.observeGroups { group in
-            observe(group, of: node, watch.replicas[index])
+            if group.id != .spare { observe(group, of: node, watch.replicas[index]) }
             index += 1
         }
     }
@@ -268,8 +278,9 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
             entryCount += 1
             applied[index] = AppliedEntry(digest: entry.digest, term: entry.entry.term, node: entry.node)
             highestApplied[entry.group] = max(highestApplied[entry.group] ?? 0, entry.entry.index)
-            if entry.group == .firstWorkflows { entries.append(entry.entry) }
+            if entry.group != .membership { logs[entry.group, default: []].append(entry.entry) }
             checkDurable(entry)
+            if checksGroups { groups.appliedFirst(entry) }
         }
         if let problem = (entry.machine as? EngineMachine)?.engine.inconsistency() {
             fail(Self.figuresRule, "node \(entry.node), index \(entry.entry.index): \(problem)")
@@ -362,6 +373,16 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
         }
     }
 
+    func willRegroup(node: NodeID, from former: GroupID, to group: GroupID) {
+        groups.onStep(.regrouping, groups.membership.plan(ofNode: node)?.groupID ?? group, node)
+    }
+
+    func founds(_ group: GroupID, node: NodeID, source: GroupID?, index: LogIndex, term: Term, digest: UInt64) {
+        guard let source else { return }
+        if logs[group] == nil { logs[group] = entries(of: source).filter { $0.index <= index } }
+        groups.founds(group, node: node, index: index, digest: digest)
+    }
+
     func passedLeaseCheck(node: NodeID) { onLeaseCheckPassed(node) }
 
     func guessedTime(node: NodeID) { guessedTimeAt = world.now }
@@ -389,8 +410,7 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     /// Nodes that have applied the same have to be in the same state; with `whole` also
     /// in runs that had ended when they were compared before.
     func compareStates(_ nodes: [Node], whole: Bool = false) {
-        guard let groups = nodes.first?.observedGroups.map(\.id) else { return }
-        for group in groups {
+        for group in Set(nodes.flatMap(\.observedGroups).map(\.id)).sorted() {
             let known = whole ? 0 : compared[group] ?? 0
             var seen: [LogIndex: Node] = [:]
             for node in nodes {
@@ -410,9 +430,9 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     }
 
     func checkDerivedTables(of nodes: [Node], whole: Bool = false) {
-        for node in nodes {
+        for node in nodes where node.workflows.group.id != .spare {
             do {
-                let engine = node.observedExecutions(of: .firstWorkflows)
+                let engine = node.workflows.engine
                 let problem = try node.observeStore {
                     try DerivedTables.inconsistency(in: $0, whole: whole, engine: engine)
                 }

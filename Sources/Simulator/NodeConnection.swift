@@ -11,6 +11,8 @@ final class NodeConnection {
     private var channel: GRPCChannel?
     /// Simulated nodes take this name as that of an authenticated caller.
     var caller: String?
+    /// With this, the connection always goes to the same node.
+    var target: HostPort?
 
     static let callTimeout = Nanoseconds.seconds(4)
 
@@ -27,7 +29,7 @@ final class NodeConnection {
 
     private func connected() -> GRPCChannel? {
         if let channel { return channel }
-        guard let target = random.pick(simulation.addresses) else { return nil }
+        guard let target = target ?? random.pick(simulation.addresses) else { return nil }
         let new = GRPCChannel(
             network: environment.network, clock: environment.clock, turns: environment.turns, target: target,
             limits: WireLimits(), random: SeededRandom(seed: random.next()))

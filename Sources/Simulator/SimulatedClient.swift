@@ -289,7 +289,7 @@ final class SimulatedClient {
                 simulation.checker.fail("nothing acknowledged is lost", "\(started.id), run \(id), is gone")
                 return
             }
-            if let newest = node.observedNewestRun(workflowID: started.id, in: id.group), newest.id != id {
+            if let newest = node.observedExecution(workflowID: started.id), newest.id != id {
                 simulation.checker.fail("a request starts one run", "\(started.id) has the runs \(id) and \(newest.id)")
             }
             if let told = started.toldStatus, told != run.status || !told.isEnded {

@@ -170,8 +170,15 @@ final class SimulatedEndpoint: Connection {
         }
         if case .bytes(let bytes) = segment {
             bytes.withUnsafeBytes { network.world.trace($0, from: self) }
+            count(bytes)
+            peer.count(bytes)
         }
         peer.receive(segment)
+    }
+
+    private func count(_ bytes: [UInt8]) {
+        loop.segmentCount += 1
+        loop.carriedByteCount += bytes.count
     }
 
     /// The other side has read.

@@ -40,6 +40,9 @@ public final class SimulatedLoop: @unchecked Sendable {
 
     /// Ends of connections on this machine, by their number.
     var endpoints: [UInt64: SimulatedEndpoint] = [:]
+    /// The pieces of bytes that these have sent and received.
+    var segmentCount = 0
+    var carriedByteCount = 0
 
     /// - `running`: as it should be.
     /// - `paused`: events wait, as for a process that was stopped by a signal.

@@ -51,13 +51,18 @@ final class SimulatedMember {
         wallOffsetMilliseconds = Int64.random(in: -500...500, using: &random)
     }
 
+    /// The group that its flags name.
+    var joinedGroup: GroupID?
     private var port: UInt16 = 7000
     /// The machine is gone for good.
     private(set) var isLost = false
 
     var address: HostPort { HostPort(host: host, port: port) }
     var isUp: Bool { state == .running || state == .starting }
-    var workflowGroup: GroupObservation? { node?.observedGroups.first { $0.id == .firstWorkflows } }
+    /// Nil on a spare node.
+    var workflowGroup: GroupObservation? { node?.observedGroups.first { $0.id != .membership } }
+    var hasDefaultNamespace: Bool { node?.workflows.engine.namespaces[defaultNamespace] != nil }
+    var appliedEntryCount: Int { node?.observedGroups.reduce(0) { $0 + Int($1.appliedIndex.rawValue) } ?? 0 }
 
     // MARK: - Life
 
@@ -117,18 +122,28 @@ final class SimulatedMember {
             guard life == self.life, state == .starting else { return started.abandon() }
             state = .running
             node = started
-            simulation.probe(started)
             simulation.joined(self, as: started.id, before: nodeID)
             nodeID = started.id
-            let checker = simulation.checker
-            let watch = checker.watch(started)
-            loop?.onTurn = { checker.observe(started, watch) }
+            watch(started)
             log.record("serves as node \(started.id), incarnation \(started.incarnation)")
             started.onStop = { [unowned self] error in
                 if life == self.life { stopped(because: error) }
             }
         } catch {
             if life == self.life, state == .starting { failedToStart(error) }
+        }
+    }
+
+    /// A node that changes its group gets new replicas and a new incarnation.
+    private func watch(_ node: Node) {
+        simulation.probe(node)
+        let (checker, incarnation) = (simulation.checker, node.incarnation)
+        let replicas = checker.watch(node)
+        loop?.onTurn = { [unowned self] in
+            guard node.incarnation != incarnation else { return checker.observe(node, replicas) }
+            simulation.disturb()
+            checker.lifeBegins(node.id)
+            watch(node)
         }
     }
 
@@ -161,7 +176,7 @@ final class SimulatedMember {
         guard isUp, let loop, let machineDisk else { return }
         log.record(losesUnsynced ? "loses power" : "ends")
         simulation.world.trace(UInt64(slot), "ends")
-        if state == .starting { loop.keepsAbandonedTimers = true }
+        if state == .starting || cluster?.isRegrouping == true { loop.keepsAbandonedTimers = true }
         state = .down
         let ended = node
         node = nil

@@ -11,5 +11,6 @@ extension Simulation {
     func isCalm(since time: Nanoseconds) -> Bool {
         profile.lossPerMille == 0 && disturbedUntil + Self.settlingTime <= time && leaving == nil && damage == nil
             && diskCopy == nil && !fullDisks.isUnderWay && active.allSatisfy { $0.state == .running }
+            && groups?.isSettled != false
     }
 }

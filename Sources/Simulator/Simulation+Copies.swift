@@ -21,7 +21,8 @@ struct DiskCopy {
     let member: SimulatedMember
     let id: NodeID
     let disk: FaultDisk
-    /// Of the first group of workflows, when the disk was copied: what is behind it is not in the copy.
+    let group: GroupID
+    /// Of that group, when the disk was copied: what is behind it is not in the copy.
     let lastIndex: LogIndex
     /// Starts of the copy that are left, as by a service manager that starts again whatever ends.
     var startCount: Int
@@ -37,13 +38,13 @@ extension Simulation {
 
     func copyDisk(of victim: SimulatedMember, _ kind: DiskCopy.Kind, _ fault: Fault, _ choice: inout SeededRandom) {
         guard diskCopy == nil, damage == nil, leaving == nil, !options.isChurning, let node = victim.node,
-            let group = node.observedGroups.first(where: { $0.id == .firstWorkflows }),
+            let group = victim.workflowGroup, groups?.group(of: victim) != .spare,
             node.observedGroups.allSatisfy({ $0.configuration.voters.count >= 3 && $0.configuration.isVoter(node.id) })
         else { return }
         victim.log.record("its disk is copied")
         diskCopy = DiskCopy(
             kind: kind, member: victim, id: node.id, disk: victim.disk.copy(seed: choice.next()),
-            lastIndex: group.lastIndex, startCount: choice.draw(1...4))
+            group: group.id, lastIndex: group.lastIndex, startCount: choice.draw(1...4))
         world.schedule(after: kind == .older ? fault.duration : 0) { [unowned self] in
             endFaults()
             let deadline = world.now + Self.patience
@@ -91,9 +92,9 @@ extension Simulation {
         guard let original = copy.member.node else { return false }
         return active.allSatisfy { member in
             guard let node = member.node else { return false }
-            if member === copy.member { return true }
+            if member === copy.member || (groups?.group(of: member) ?? copy.group) != copy.group { return true }
             let known = node.savedInstance(of: copy.id)
-            let acknowledged = known.acknowledged(in: .firstWorkflows)
+            let acknowledged = known.acknowledged(in: copy.group)
             return known.incarnation == original.incarnation && (copy.kind == .beside || acknowledged > copy.lastIndex)
         }
     }

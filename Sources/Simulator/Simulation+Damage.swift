@@ -63,6 +63,8 @@ extension Simulation {
     func flipByte(of victim: SimulatedMember, _ fault: Fault, _ choice: inout SeededRandom) {
         guard damage == nil, leaving == nil, victim.state == .running, let node = victim.node,
             node.observedGroups.allSatisfy({ $0.configuration.voters.count >= 3 }),
+            // A spare node may become the only node of a group.
+            groups?.group(of: victim) != .spare || groups?.mayLeave(victim) == true,
             let (path, offset) = pickByte(on: victim, &choice)
         else { return }
         statistics.flippedBytes += 1
@@ -164,7 +166,11 @@ extension Simulation {
 
     /// `raftoral cluster verify` must find no difference between replicas that have applied the same entries.
     func compareChecksums() {
-        let parts = members.compactMap(\.node).flatMap(\.observedChecksums)
+        let nodes = Dictionary(grouping: members.compactMap(\.node), by: \.workflows.group.id)
+        for group in nodes.keys.sorted() { compare(nodes[group, default: []].flatMap(\.observedChecksums)) }
+    }
+
+    private func compare(_ parts: [GetChecksumsResponse]) {
         for part in parts where checker.violation == nil {
             guard let other = parts.first(where: { $0.appliedIndex == part.appliedIndex }), other != part else {
                 continue
@@ -186,7 +192,7 @@ extension Simulation {
     func replaceDamaged() {
         forgetOverwritten()
         guard let damage, case .replacing(let known, let askedAt) = damage.phase else { return }
-        let replacement = known ?? addMember()
+        let replacement = known ?? addMember(to: groups?.group(of: damage.member))
         if known == nil { replacement.start() }
         let running = members.filter { $0.state == .running && $0.node != nil }
         // Those that are down may still count it: a majority has to know that it is out, the replacement among them.
@@ -195,7 +201,7 @@ extension Simulation {
             guard let node = member.node else { return false }
             return node.goesOnWithout(damage.id)
         }
-        if knowing.contains(where: { $0 === replacement }), 2 * knowing.count > present.count {
+        if knowing.contains(where: { $0 === replacement }), areEnough(knowing, of: present) {
             self.damage = nil
             return
         }

@@ -5,12 +5,12 @@ import RaftoralMessages
 import RaftoralProtobuf
 
 extension Simulation {
-    func inflict(_ fault: Fault) {
+    func inflict(_ fault: Fault, on chosen: SimulatedMember? = nil) {
         world.trace(fault.choice, "fault")
         disturb(for: fault.duration)
         let up = members.filter(\.isUp)
         var choice = SeededRandom(seed: fault.choice)
-        guard let victim = choice.pick(up) else { return }
+        guard let victim = chosen ?? choice.pick(up) else { return }
         let other = choice.pick(up.filter { $0 !== victim })
         switch fault.kind {
         case .kill:
@@ -71,7 +71,8 @@ extension Simulation {
         case .depose: deposesUntil = max(deposesUntil, world.now + fault.duration)
         case .clockJump:
             // From a correction to a wrong time zone and a wrong day.
-            let distance = Int64(choice.drawLogarithmic(100...90_000_000))
+            let most = groups == nil ? 90_000_000 : GroupProfile.clockJumpMillisecondsMax
+            let distance = Int64(choice.drawLogarithmic(100...most))
             victim.jumpClock(by: choice.chance(perMille: 500) ? distance : -distance)
         }
     }
@@ -82,7 +83,7 @@ extension Simulation {
         }
     }
 
-    private func cut(
+    func cut(
         for duration: Nanoseconds, _ here: [SimulatedMember], _ there: [SimulatedMember], bothWays: Bool
     ) {
         var directions = here.flatMap { near in there.map { (near.host, $0.host) } }
@@ -107,9 +108,10 @@ extension Simulation {
     // MARK: - What operators do
 
     private func transferLeader(_ choice: inout SeededRandom) {
-        let running = members.filter { $0.node != nil }
-        guard let group = choice.pick([GroupID.membership, .firstWorkflows]),
-            let leader = running.first(where: { leads($0, group) }), let successor = choice.pick(running)?.nodeID
+        let running = members.compactMap(\.node)
+        guard let group = choice.pick([GroupID.membership, groups?.anyGroup() ?? .firstWorkflows]),
+            let leader = leader(of: group),
+            let successor = choice.pick(running.filter { $0.observedGroups.contains { $0.id == group } })?.id
         else { return }
         leader.log.record("is asked to hand group \(group) to node \(successor)")
         let request = TransferLeaderRequest(groupID: group, nodeID: successor)
@@ -117,20 +119,21 @@ extension Simulation {
         operate(on: leader, ClusterServicePath.beginVerify, BeginVerifyRequest(), BeginVerifyResponse.self)
     }
 
-    private func leads(_ member: SimulatedMember, _ group: GroupID) -> Bool {
-        member.node?.observedGroups.contains { $0.id == group && $0.role == .leader } == true
+    func leader(of group: GroupID) -> SimulatedMember? {
+        members.first { $0.node?.observedGroups.contains { $0.id == group && $0.role == .leader } == true }
     }
 
     private func addNode() {
-        guard options.isChurning ? canGrow : members.count < options.nodeCount + 3 else { return }
-        addMember().start()
+        let count = members.count { $0.joinedGroup != .spare }
+        guard options.isChurning ? canGrow : count < options.nodeCount + (groups == nil ? 3 : 2) else { return }
+        addMember(to: groups?.anyGroup()).start()
     }
 
     /// Leaves at least three: with fewer, one crash would stop everything.
     private func removeNode(_ choice: inout SeededRandom) {
         let present = members.filter { $0.nodeID != nil && $0.state != .removed }
         guard present.count > 3, leaving == nil, damage == nil, let leaver = choice.pick(present),
-            let id = leaver.nodeID,
+            let id = leaver.nodeID, groups?.mayLeave(leaver) != false,
             let asked = choice.pick(present.filter { $0 !== leaver && $0.state == .running })
         else { return }
         asked.log.record("is asked to remove node \(id)")
@@ -152,7 +155,7 @@ extension Simulation {
         }
         if member.state == .removed {
             leaving = nil
-        } else if 2 * knowing.count > others.count, world.now > since + .seconds(5) {
+        } else if areEnough(knowing, of: others), world.now > since + .seconds(5) {
             member.end(silently: false, losesUnsynced: false)
             member.forgetCluster()
             leaving = nil
@@ -161,6 +164,11 @@ extension Simulation {
         {
             leaving = nil
         }
+    }
+
+    /// A majority of the cluster need not be a majority of each of several groups.
+    func areEnough(_ some: [SimulatedMember], of all: [SimulatedMember]) -> Bool {
+        groups == nil ? 2 * some.count > all.count : some.count == all.count
     }
 
     /// Asks once, from a machine of the operator's; whatever the answer.

@@ -46,7 +46,7 @@ extension Simulation {
         limits.state.journalByteCountMax = 256 << 10
         // What a node has in memory is its own matter, so each has another cache. Most are tiny.
         var cache = SeededRandom(seed: options.seed &+ UInt64(slot))
-        guard cache.draw(0...3) > 0 else { return limits }
+        guard options.variesCaches, cache.draw(0...3) > 0 else { return limits }
         limits.workflow.cachedRunCountMax = cache.pick([0, 1, 4, 16]) ?? 0
         limits.workflow.cachedHistoryByteCountMax = cache.pick([0, 500, 4_000]) ?? 0
         limits.node.queuedTaskCountPerQueueMax = cache.pick([1, 2, 8]) ?? 1

@@ -38,6 +38,7 @@ final class Simulation {
     private(set) lazy var backups = Backups(self)
     private(set) lazy var disasters = Disasters(self)
     private(set) lazy var fullDisks = FullDisks(self)
+    private(set) lazy var groups = SimulatedGroups(self)
     var statistics = SimulationStatistics()
     /// Outside the cluster, by their hosts.
     var servers: [String: SimulatedHTTPClient.Server] = [:]
@@ -69,8 +70,10 @@ final class Simulation {
         var draw = world.random("profile")
         var drawn = options.isChurning ? FaultProfile.churn(drawnFrom: &draw) : FaultProfile(drawnFrom: &draw)
         if options.usesWorkers, !options.isChurning { drawn.drawOperations(world.random("operations")) }
+        if options.hasGroups { drawn.adaptToGroups() }
         var profile = options.profile ?? drawn
         profile.weights = options.weights ?? profile.weights
+        if options.hasGroups { for kind in Fault.Kind.operations { profile.weights[kind] = 0 } }
         if let scenarios = options.onlyScenarios {
             (profile.workers, profile.scenarios, profile.scenarioPauseMilliseconds) = (nil, scenarios, 500)
         }
@@ -82,6 +85,7 @@ final class Simulation {
         network.lossPerMille = profile.lossPerMille
         network.chunkPerMille = profile.chunkPerMille
         checker = InvariantChecker(world: world)
+        checker.checksGroups = options.hasGroups
         if options.usesArchive, other == nil {
             var stream = world.random("archive profile")
             let archiving = options.archiveProfile ?? ArchiveProfile(drawnFrom: &stream)
@@ -107,7 +111,7 @@ final class Simulation {
 
     func run() -> SimulationOutcome {
         begin()
-        inflictFaults()
+        if let story = options.groupStory, let groups { story.play(in: self, groups) } else { inflictFaults() }
         recover()
         endTogether()
         checkEnd()
@@ -120,6 +124,7 @@ final class Simulation {
     /// Forms the cluster, and starts the workloads.
     func begin() {
         form()
+        groups?.begin()
         clients = (0..<options.clientCount).map { SimulatedClient(number: $0, simulation: self) }
         for client in clients { client.begin() }
         workers = SimulatedWorkers(self)
@@ -130,6 +135,7 @@ final class Simulation {
 
     func finish() -> SimulationOutcome {
         archive?.count(into: &statistics)
+        groups?.count(into: &statistics)
         statistics.entries = checker.entryCount
         statistics.leaders = checker.leaderCount
         statistics.installedSnapshots = checker.installedSnapshotCount
@@ -210,6 +216,7 @@ final class Simulation {
         for client in clients { client.stopAsking() }
         workers?.stopAsking()
         scenarios?.stopAsking()
+        groups?.stopAsking()
     }
 
     var areClientsIdle: Bool { clients.allSatisfy(\.isIdle) && workers?.isIdle != false }
@@ -231,7 +238,7 @@ final class Simulation {
             replaceDamaged()
             return areClientsIdle && diskCopy == nil && isDamageDealtWith
                 && !fullDisks.isUnderWay && !backups.isFetching && scenarios?.isIdle != false && hasOneLeaderPerGroup
-                && allAppliedTheSame
+                && allAppliedTheSame && groups?.goal == nil
                 && (!options.isChurning || hasSettled) && (!ofArchive || archive?.hasCaughtUp(with: self) ?? true)
         }
         guard !hasRecovered, checker.violation == nil else { return }
@@ -239,29 +246,27 @@ final class Simulation {
             return checker.fail(SimulatedArchive.catchUpRule, "it lacks entry \(index); \(whatIsMissing)")
         }
         checker.fail(
-            (hasOneLeaderPerGroup ? (operators.goal ?? scenarios?.goal)?.rule : nil) ?? "liveness", whatIsMissing)
+            (hasOneLeaderPerGroup ? (groups?.goal ?? operators.goal ?? scenarios?.goal)?.rule : nil) ?? "liveness",
+            whatIsMissing)
     }
 
     var active: [SimulatedMember] { members.filter { $0.state != .empty && $0.state != .removed } }
     /// Where clients and workers send their calls.
     var addresses: [HostPort] { active.map(\.address) + (successor?.addresses ?? []) }
 
+    private var replicasByGroup: [GroupID: [GroupObservation]] {
+        Dictionary(grouping: active.compactMap(\.node).flatMap(\.observedGroups), by: \.id)
+    }
+
     private var hasOneLeaderPerGroup: Bool {
-        let nodes = active.map(\.node)
-        guard let groups = nodes.first??.observedGroups.map(\.id) else { return false }
-        return groups.allSatisfy { group in
-            nodes.count { $0?.observedGroups.contains { $0.id == group && $0.role == .leader } == true } == 1
-        }
+        active.first?.node != nil && replicasByGroup.values.allSatisfy { $0.count { $0.role == .leader } == 1 }
     }
 
     /// A node counts an image as applied before that has become its store. Until then the checks cannot read its runs.
     private var allAppliedTheSame: Bool {
-        let nodes = active.map(\.node)
-        guard let first = nodes.first??.observedGroups.map(\.appliedIndex) else { return false }
-        return nodes.allSatisfy { node in
-            node?.observedGroups.map(\.appliedIndex) == first
-                && node?.observedGroups.allSatisfy { $0.appliedIndex == $0.lastIndex } == true
-        } && !nodes.contains { $0?.isReplacingStore == true }
+        replicasByGroup.values.allSatisfy { replicas in
+            replicas.allSatisfy { $0.appliedIndex == replicas[0].appliedIndex && $0.appliedIndex == $0.lastIndex }
+        } && active.allSatisfy { $0.node != nil && ($0.workflowGroup == nil || $0.node?.isReplacingStore == false) }
     }
 
     var whatIsMissing: String {
@@ -275,7 +280,9 @@ final class Simulation {
         }
         let waiting =
             clients.compactMap(\.waitingFor)
-            + [workers?.waitingFor, scenarios?.goal?.detail, operators.goal?.detail].compactMap { $0 }
+            + [workers?.waitingFor, scenarios?.goal?.detail, operators.goal?.detail, groups?.goal?.detail].compactMap {
+                $0
+            }
         return "no recovery within \(options.recoverySeconds) s: " + (nodes + waiting).joined(separator: ", ")
     }
 
@@ -289,8 +296,8 @@ final class Simulation {
     private func checkEnd() {
         guard checker.violation == nil else { return }
         // A page with a flipped byte cannot be read, although its node may not have come across it yet.
-        guard let node = active.first(where: { $0 !== damage?.member })?.node else {
-            return checker.fail("liveness", "no node is left")
+        guard let node = active.first(where: { $0 !== damage?.member && $0.hasDefaultNamespace })?.node else {
+            return checker.fail("liveness", "no node has the default namespace")
         }
         checkWorkloads(on: node)
     }
@@ -365,8 +372,9 @@ final class Simulation {
     // MARK: - Members
 
     @discardableResult
-    func addMember() -> SimulatedMember {
+    func addMember(to group: GroupID? = nil) -> SimulatedMember {
         let member = SimulatedMember(slot: members.count, simulation: self)
+        member.joinedGroup = group
         members.append(member)
         return member
     }
@@ -389,6 +397,12 @@ final class Simulation {
             peers: isFirst ? [] : others.map(\.address), discoveryTimeoutSeconds: 10, hostName: member.host,
             limits: limits(of: member.slot))
         configuration.repairsFromPeers = isRepairing
+        if member.joinedGroup == .spare {
+            configuration.isSpare = true
+        } else {
+            configuration.group = member.joinedGroup
+        }
+        if options.hasGroups, options.seed % 2 == 0 { configuration.zone = "zone-\(member.slot % 3)" }
         configuration.servesHTTP = options.usesWorkers && profile.scenarios.contains(.completion)
         configuration.allowedURLs = SimulatedHTTPClient.allowedURLs
         // What an older copy says to be durable is less than the node has promised.

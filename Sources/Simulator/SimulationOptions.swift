@@ -62,8 +62,23 @@ public struct SimulationOptions: Sendable {
     package var onlyFounding: FoundingStory?
     /// This failover follows the run, in a world of its own.
     package var laterFailover: FailoverStory?
+    /// Whether an operator adds groups and splits them, with a profile that the seed draws.
+    package var usesGroups = false
+    /// Replaces that profile.
+    var groupProfile: GroupProfile?
+    var groupStory: GroupStory?
+    /// Whether most nodes have tiny caches, each another one.
+    var variesCaches = true
 
     public init(seed: UInt64) { self.seed = seed }
+
+    var hasGroups: Bool { usesGroups || groupProfile != nil }
+
+    /// Gives a quarter of the seeds several groups. These are others than those that `drawArchive` changes.
+    package mutating func drawGroups() {
+        var random = SimulatedWorld(seed: seed).random("use of the archive")
+        usesGroups = random.draw(0...3) == 2
+    }
 
     /// Gives a quarter of the seeds an archive, and another quarter a failover. The others keep their course.
     package mutating func drawArchive() {

@@ -55,6 +55,11 @@ public struct SimulationStatistics: Sendable {
     var prunedObjects = 0
     /// Extracts that were compared with the cluster's state.
     var extracts = 0
+    var addedGroups = 0
+    var splits = 0
+    var abortedSplits = 0
+    /// Those of them that had frozen their namespaces.
+    var thawedSplits = 0
     /// Describes the failover, if the seed has one.
     var failover: String?
     /// Histories of variables that would have taken too long to judge.

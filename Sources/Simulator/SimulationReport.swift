@@ -17,6 +17,9 @@ extension SimulationOutcome {
     private var remarks: String {
         let s = statistics
         var text = s.failover.map { " failover \($0)" } ?? ""
+        if s.addedGroups + s.splits + s.abortedSplits > 0 {
+            text += " added \(s.addedGroups) splits \(s.splits) aborts \(s.abortedSplits) (\(s.thawedSplits) frozen)"
+        }
         if s.archivedObjects > 0 {
             text += " archived \(s.archivedObjects) gaps \(s.gaps) pruned \(s.prunedObjects) extracts \(s.extracts)"
         }

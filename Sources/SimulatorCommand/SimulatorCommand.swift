@@ -24,7 +24,7 @@ struct SimulatorCommand: ParsableCommand {
     @Option(help: "How many seeds to run. (default: 1; of --speed: one for each core)")
     var count: UInt64?
 
-    @Option(help: "Seconds of virtual time with faults, in each run. (default: 60; of --speed: 300)")
+    @Option(help: "Seconds of virtual time with faults, in each run. (default: 60; with groups: 30; of --speed: 300)")
     var seconds: UInt64?
 
     @Option(help: "Nodes of the first cluster.")
@@ -56,6 +56,15 @@ struct SimulatorCommand: ParsableCommand {
         help: "Whether the nodes write an archive. (default: in a quarter of the seeds; another quarter has a failover)"
     )
     var archive: Bool?
+
+    @Flag(inversion: .prefixedNo, help: "Whether groups are added and split. (default: in a quarter of the seeds)")
+    var groups: Bool?
+
+    @Flag(help: "Run only the stories of splits; the seed selects one.")
+    var groupStories = false
+
+    @Flag(help: "Measure what the busiest node does with 4 groups, and with 16 groups on 50 nodes.")
+    var scale = false
 
     @Flag(help: "Run only failovers to a standby.")
     var onlyFailovers = false
@@ -102,6 +111,7 @@ struct SimulatorCommand: ParsableCommand {
     func validate() throws {
         let unknown = faults.split(separator: ",").first { Fault.Kind(rawValue: String($0)) == nil }
         if let unknown { throw ValidationError("there is no class of faults '\(unknown)'") }
+        if churn, groups == true { throw ValidationError("--churn has one group: leave out --groups") }
         if count == 0 { throw ValidationError("--count is at least 1") }
     }
 
@@ -109,6 +119,10 @@ struct SimulatorCommand: ParsableCommand {
         let first = seed ?? (speed ? 1 : UInt64.random(in: 0..<1 << 40))
         if let injected { return try runInjected(InjectedBug.all[injected], first) }
         if injectedBugs { return try huntInjected() }
+        if scale {
+            guard reportScale(seed: seed ?? 1, seconds: max(1, seconds ?? 3)) else { throw ExitCode.failure }
+            return
+        }
         let count = self.count ?? (speed ? UInt64(processCount) : 1)
         if !inProcess { say("seeds \(first) to \(first + count - 1)") }
         if speed, !inProcess {
@@ -123,7 +137,12 @@ struct SimulatorCommand: ParsableCommand {
 
     private func options(seed: UInt64) -> SimulationOptions {
         var options = SimulationOptions(seed: seed)
-        options.faultSeconds = seconds ?? 60
+        if let groups {
+            options.usesGroups = groups
+        } else if archive == nil, !speed, !calm, !churn, !onlyFailovers, !equalNodes {
+            options.drawGroups()
+        }
+        options.faultSeconds = seconds ?? (options.usesGroups ? 30 : 60)
         options.nodeCount = nodes
         options.isChurning = churn
         options.usesWorkers = workers
@@ -131,9 +150,14 @@ struct SimulatorCommand: ParsableCommand {
             options.clientCount = 0
             options.workerThinkMilliseconds = 200
         }
-        if let archive { options.usesArchive = archive } else if !speed, !calm { options.drawArchive() }
+        if let archive {
+            options.usesArchive = archive
+        } else if !speed, !calm, !options.usesGroups, !groupStories {
+            options.drawArchive()
+        }
         if onlyFailovers { options.onlyFailover = .random }
         if equalNodes { options.onlyFounding = FoundingStory(seed: seed) }
+        if groupStories { options.play(GroupStory.allCases[Int(seed % UInt64(GroupStory.allCases.count))]) }
         if speed { makeSteady(&options) }
         if calm {
             options.profile = .calm
@@ -187,6 +211,8 @@ struct SimulatorCommand: ParsableCommand {
         if onlyFailovers { flags.append("--only-failovers") }
         if equalNodes { flags.append("--equal-nodes") }
         if let archive { flags.append(archive ? "--archive" : "--no-archive") }
+        if let groups { flags.append(groups ? "--groups" : "--no-groups") }
+        if groupStories { flags.append("--group-stories") }
         if !faults.isEmpty { flags += ["--faults", faults] }
         if events { flags.append("--events") }
         if minimise { flags.append("--minimise") }

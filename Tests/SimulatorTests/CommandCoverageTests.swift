@@ -38,6 +38,10 @@ final class CommandCoverageTests: XCTestCase {
         var failover = SimulationOptions(seed: 1)
         failover.onlyFailover = .liftedBound
         _ = run(failover, "failover")
+        var groups = SimulationOptions(seed: 1)
+        groups.play(.move)
+        groups.playOnly([.nexus, .registry])
+        _ = run(groups, "groups")
         // The other commands need the clients and the workers, a lost leader, or a choice that seed 1 has not made.
         for seed: UInt64 in 1...40 where !missing.isEmpty {
             var options = SimulationOptions(seed: seed)

@@ -41,6 +41,9 @@ final class TestMachine {
     /// Of the node, when it starts.
     var limits = TestMachine.limits
     var repairsFromPeers = false
+    var isSpare = false
+    var group: GroupID?
+    var zone: String?
     var archive: ArchiveConfiguration?
     var abandonedArchiveIndex: UInt64?
     var protocolLevel = Version.protocolLevel
@@ -179,6 +182,7 @@ final class TestMachine {
             address: address, dataDirectory: "/data", bootstrap: peers.isEmpty, peers: peers,
             discoveryTimeoutSeconds: 10, hostName: loop.host, limits: limits)
         configuration.repairsFromPeers = repairsFromPeers
+        (configuration.isSpare, configuration.group, configuration.zone) = (isSpare, group, zone)
         (configuration.archive, configuration.abandonedArchiveIndex) = (archive, abandonedArchiveIndex)
         configuration.protocolLevel = protocolLevel
         let bound = LoopBound((test: self, environment: environment, registry: registry), to: loop)
@@ -265,7 +269,7 @@ final class TestMachine {
 
     /// The process is gone.
     func end(losesPower: Bool = false) {
-        if outcome == nil { loop.keepsAbandonedTimers = true }
+        if outcome == nil || node?.cluster.isRegrouping == true { loop.keepsAbandonedTimers = true }
         network.hostDown(loop, silently: false)
         let ended = node
         loop.crash { bodies in

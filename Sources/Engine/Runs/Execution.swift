@@ -28,7 +28,7 @@ public final class Execution {
     var countedHistoryByteCount = 0
     var cached = RunCache.Entry()
     /// The last entry that has changed the run since it came into memory.
-    var changedIndex: LogIndex = 0
+    package internal(set) var changedIndex: LogIndex = 0
     /// Cached from the state of `hold`.
     package internal(set) var isHeld = false
     /// Below level 7: entries no longer find the run.

@@ -10,6 +10,7 @@ final class OperatorMachine {
     private let environment: Environment
     private var random: SeededRandom
     private var script: Script?
+    private var clients: [ScenarioClient] = []
 
     init(_ simulation: Simulation) {
         self.simulation = simulation
@@ -40,13 +41,18 @@ final class OperatorMachine {
         connect(to: target) { client in client.call(path, request, type, timeout: .seconds(5)) { _ in client.close() } }
     }
 
+    func client(named name: String) -> ScenarioClient {
+        let client = ScenarioClient(name: name, simulation, environment, log, random: .init(seed: random.next())) {}
+        clients.append(client)
+        return client
+    }
+
     /// Plays a script beside the scenarios. A simulation has one at most.
     func play(_ name: String, rule: String, write: (Script) -> Void) {
-        let client = ScenarioClient(name: name, simulation, environment, log, random: .init(seed: random.next())) {}
-        let script = Script(client, rule: rule, write: write)
+        let script = Script(client(named: name), rule: rule, write: write)
         self.script = script
         loop.deliver(script.begin)
     }
 
-    func end() { loop.crash(endWork: { _ in }) { script?.client.close() } }
+    func end() { loop.crash(endWork: { _ in }) { for client in clients { client.close() } } }
 }

@@ -24,7 +24,7 @@ final class BatchScenario: Scenario {
 
     func begin() {
         recordsCallers = client.simulation.members.contains {
-            $0.node?.observedExecutions(of: .firstWorkflows)?.rules.level ?? 0 >= Version.correctionsLevel
+            $0.node?.workflows.engine.rules.level ?? 0 >= Version.correctionsLevel
         }
         var request = Temporal.StartBatchOperationRequest(
             namespace: "default", jobID: client.name, reason: "scenario", maxOperationsPerSecond: 3,

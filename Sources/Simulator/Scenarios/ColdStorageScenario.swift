@@ -22,7 +22,8 @@ enum ColdStorageScenario {
         }
         script.call(
             Temporal.RegisterNamespaceRequest(
-                namespace: name, workflowExecutionRetentionPeriod: Script.forever, historyArchivalState: .enabled),
+                namespace: name, workflowExecutionRetentionPeriod: Script.forever, data: script.client.placement,
+                historyArchivalState: .enabled),
             repeated: .alreadyExists)
         for number in 0..<3 {
             var start = script.client.startRequest("run-\(number)")

@@ -168,7 +168,9 @@ final class MoveScenario {
 
     private func begin(in namespace: String) {
         script.call(
-            Temporal.RegisterNamespaceRequest(namespace: namespace, workflowExecutionRetentionPeriod: Script.forever),
+            Temporal.RegisterNamespaceRequest(
+                namespace: namespace, workflowExecutionRetentionPeriod: Script.forever,
+                data: self.script.client.placement),
             repeated: .alreadyExists)
         script.call(BeginImportRequest(namespace: namespace, source: "default", closesNamespace: true)) { [self] in
             (record, script.namespace) = ($0, namespace)

@@ -9,7 +9,7 @@ import RaftoralTemporalMessages
 final class NexusScenario: Scenario {
     private typealias Path = ScenarioClient.Path
     private static let oneHandler = "every operation starts one handler"
-    private static let oneResult = "every result of an operation arrives once"
+    static let oneResult = "every result of an operation arrives once"
     private static let operationCount = 3
 
     let client: ScenarioClient
@@ -29,7 +29,8 @@ final class NexusScenario: Scenario {
         client.call(
             Path.registerNamespace,
             Temporal.RegisterNamespaceRequest(
-                namespace: client.name, workflowExecutionRetentionPeriod: .init(seconds: 86_400)),
+                namespace: client.name, workflowExecutionRetentionPeriod: .init(seconds: 86_400), data: client.placement
+            ),
             Temporal.RegisterNamespaceResponse.self, expects: { $0.code == .alreadyExists }
         ) { [unowned self] _ in
             let target = Temporal.EndpointTarget(
@@ -70,7 +71,7 @@ final class NexusScenario: Scenario {
             }
         }
         guard results.count < Self.operationCount else {
-            if !isEnding { end() }
+            if !isEnding { end(task.events, names) }
             return
         }
         let commands: [Temporal.Command.Attributes] = (names.count..<Self.operationCount).map {
@@ -80,9 +81,36 @@ final class NexusScenario: Scenario {
         caller.complete(task.completion(commands))
     }
 
-    private func end() {
+    private func end(_ events: [Temporal.HistoryEvent], _ names: [Int64: String]) {
         isEnding = true
-        client.terminateAndFinish(client.name)
+        guard client.simulation.groups != nil else { return client.terminateAndFinish(client.name) }
+        client.expect(Self.oneResult, "the callbacks of its handlers to succeed", calmSeconds: 10)
+        checkTimes(events[...], names)
+    }
+
+    /// Caller and handler may be in different groups, and no step may have an earlier time than its cause.
+    private func checkTimes(_ events: ArraySlice<Temporal.HistoryEvent>, _ names: [Int64: String]) {
+        guard let event = events.last else { return client.terminateAndFinish(client.name) }
+        guard case .nexusOperationCompletedEventAttributes(let end)? = event.attributes,
+            let name = names[end.scheduledEventID]
+        else { return checkTimes(events.dropLast(), names) }
+        let request = Temporal.DescribeWorkflowExecutionRequest(
+            namespace: client.name, execution: .init(workflowID: name))
+        client.send(request) { [unowned self] handler in
+            guard let info = handler?.workflowExecutionInfo, let callback = handler?.callbacks.first,
+                callback.state == .succeeded
+            else { return client.after(200) { [unowned self] in checkTimes(events, names) } }
+            let scheduled = events.first { $0.eventID == end.scheduledEventID }
+            let steps: [Temporal.Timestamp?] = [
+                scheduled?.eventTime, info.startTime, info.closeTime, event.eventTime, callback.lastAttemptCompleteTime,
+            ]
+            let times = steps.map { $0?.milliseconds ?? 0 }
+            if times != times.sorted() {
+                client.fail(
+                    GroupChecker.cutRule, "\(name) is scheduled, begins, ends, completes and is confirmed at \(times)")
+            }
+            checkTimes(events.dropLast(), names)
+        }
     }
 
     // MARK: - The handler

@@ -23,7 +23,8 @@ enum QuotaScenario {
             NamespaceLimit.signals.rawValue: 1,
         ]
         script.call(
-            Temporal.RegisterNamespaceRequest(namespace: name, workflowExecutionRetentionPeriod: Script.forever),
+            Temporal.RegisterNamespaceRequest(
+                namespace: name, workflowExecutionRetentionPeriod: Script.forever, data: script.client.placement),
             repeated: .alreadyExists)
         script.call(SetNamespaceLimitsRequest(namespace: name, limits: limits))
         var (started, answerCount): ([Temporal.WorkflowExecution], Int) = ([], 0)

@@ -43,7 +43,8 @@ enum RegistryScenario {
         }
         script.call(
             Temporal.RegisterNamespaceRequest(
-                namespace: name, workflowExecutionRetentionPeriod: .init(seconds: 86_400)),
+                namespace: name, workflowExecutionRetentionPeriod: .init(seconds: 86_400), data: script.client.placement
+            ),
             repeated: .alreadyExists)
         script.call(start("early"))
         script.call(

@@ -18,7 +18,8 @@ final class RetentionScenario: Scenario {
     func begin() {
         let request = Temporal.RegisterNamespaceRequest(
             namespace: client.name,
-            workflowExecutionRetentionPeriod: .init(milliseconds: Int64(Self.retentionMilliseconds)))
+            workflowExecutionRetentionPeriod: .init(milliseconds: Int64(Self.retentionMilliseconds)),
+            data: client.placement)
         // The call may be a repetition.
         client.call(
             Path.registerNamespace, request, Temporal.RegisterNamespaceResponse.self,

@@ -157,6 +157,9 @@ final class ScenarioClient {
         }
     }
 
+    /// The data with which a new namespace goes to any group.
+    var placement: [String: String] { simulation.groups.map { [namespaceGroupKey: "\($0.anyGroup())"] } ?? [:] }
+
     // MARK: - Workflows
 
     func startRequest(_ id: String, queue: String? = nil, input: String = "") -> Temporal.StartWorkflowExecutionRequest

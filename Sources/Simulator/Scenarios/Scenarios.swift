@@ -200,7 +200,7 @@ final class Scenarios {
     /// A new cluster has the rules of earlier releases until its leader has raised the protocol level.
     private var hasCurrentRules: Bool {
         simulation.members.contains {
-            $0.node?.observedExecutions(of: .firstWorkflows)?.rules.level ?? 0 >= Version.rulesLevel
+            $0.node?.workflows.engine.rules.level ?? 0 >= Version.rulesLevel
         }
     }
 

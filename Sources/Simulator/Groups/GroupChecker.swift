@@ -1,0 +1,120 @@
+import RaftoralBase
+@_spi(Simulation) import RaftoralCluster
+import RaftoralClusterClient
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralWorkflows
+
+/// Checks the rules between workflow groups. It sees each entry when the first node applies it, so it knows the newest state of all.
+final class GroupChecker {
+    static let ownerRule = "a namespace never has two owners"
+    static let outcomeRule = "a namespace moves exactly when its split is committed"
+    static let freezeRule = "a group changes only the runs that it owns"
+    static let planRule = "a split freezes once"
+    static let foundingRule = "a new group begins with the state at its split"
+    static let copiesRule = "a split commits only when a majority has the new group"
+    static let cutRule = "the entries up to any time are a consistent cut"
+
+    enum Step { case planned, frozen, regrouping, founded, decided, ended }
+
+    private unowned let checker: InvariantChecker
+    private(set) var membership = MembershipState()
+    private var owned: [GroupID: [Namespace.Number: String]] = [:]
+    private var splits: [GroupID: SplitState] = [:]
+    /// The entry at which each plan froze its namespaces.
+    private var freezes: [GroupID: (index: LogIndex, digest: UInt64)] = [:]
+    private var newestMilliseconds: [GroupID: Int64] = [:]
+    /// Hears of each step of a split and of the node that takes it, in the middle of that node's turn.
+    var onStep: (Step, _ plan: GroupID, NodeID) -> Void = { _, _, _ in }
+
+    init(_ checker: InvariantChecker) { self.checker = checker }
+
+    /// Returns nil while the namespace is frozen.
+    func owner(of name: String) -> GroupID? { owned.filter { $0.value.values.contains(name) }.keys.max() }
+
+    func namespaces(of group: GroupID) -> [String] { owned[group]?.values.sorted() ?? [] }
+
+    func hasFrozen(_ plan: GroupID) -> Bool { freezes[plan] != nil }
+
+    /// Whether a group that serves has not recorded the outcome of its last split.
+    var isAnyFrozen: Bool { membership.workflowGroups.contains { splits[$0]?.phase == .frozen } }
+
+    func appliedFirst(_ entry: AppliedObservation) {
+        if let state = entry.membership { return observe(state, on: entry.node) }
+        guard let machine = entry.machine as? EngineMachine else { return }
+        let before = owned[entry.group] ?? [:]
+        var now = Dictionary(uniqueKeysWithValues: machine.engine.namespaces.all.map { ($0.number, $0.name) })
+        if let split = machine.split, split.phase == .frozen {
+            for place in membership.record(of: split.plan)?.namespaces ?? [] { now[place.number] = nil }
+        }
+        owned[entry.group] = now
+        if now != before { checkOwners(entry.group) }
+        if let split = machine.split, split != splits[entry.group] { observe(split, entry) }
+        guard !membership.groups.isEmpty else { return }
+        checkTime(entry)
+        for run in machine.engine.cache.runs where run.changedIndex == entry.entry.index {
+            guard before[run.state.namespace] == nil, now[run.state.namespace] == nil else { continue }
+            checker.fail(Self.freezeRule, "group \(entry.group), index \(entry.entry.index): run \(run.id)")
+        }
+    }
+
+    func founds(_ group: GroupID, node: NodeID, index: LogIndex, digest: UInt64) {
+        if freezes[group]?.index != index || freezes[group]?.digest != digest {
+            checker.fail(
+                Self.foundingRule,
+                "node \(node) founds group \(group) at index \(index), and it split at \(freezes[group]?.index ?? 0)")
+        }
+        onStep(.founded, group, node)
+    }
+
+    private func observe(_ state: MembershipState, on node: NodeID) {
+        let before = membership
+        membership = state
+        for record in state.groups where record.isSplit && !record.isSettled {
+            let former = before.record(of: record.groupID)?.phase
+            guard record.phase != former else { continue }
+            if former == .planned, record.phase == .serving, owned[record.groupID] == nil {
+                checker.fail(Self.copiesRule, "group \(record.groupID) has committed no entry")
+            }
+            onStep(record.phase == .planned ? .planned : .decided, record.groupID, node)
+        }
+    }
+
+    private func checkOwners(_ group: GroupID) {
+        for other in owned.keys.sorted() where other != group {
+            guard let name = owned[group]?.filter({ owned[other]?[$0.key] != nil }).values.min() else { continue }
+            checker.fail(Self.ownerRule, "groups \(group) and \(other) own '\(name)'")
+        }
+    }
+
+    private func observe(_ split: SplitState, _ entry: AppliedObservation) {
+        let (group, plan) = (entry.group, split.plan)
+        let before = splits.updateValue(split, forKey: group)
+        guard split.phase != .frozen else {
+            guard plan != group, split.index == entry.entry.index else { return }
+            if let before, plan <= before.plan {
+                checker.fail(Self.planRule, "group \(group) freezes for plan \(plan) after plan \(before.plan)")
+            }
+            freezes[plan] = (split.index, entry.digest)
+            newestMilliseconds[plan] = ProposalEnvelope.milliseconds(of: entry.entry.data)
+            return onStep(.frozen, plan, entry.node)
+        }
+        guard before?.phase == .frozen, let record = membership.record(of: plan) else { return }
+        let shouldOwn = record.exists == (plan == group)
+        let isRight = record.namespaces.allSatisfy { (owned[group]?[$0.number] != nil) == shouldOwn }
+        if record.phase == .planned || !isRight {
+            checker.fail(
+                Self.outcomeRule, "plan \(plan) is \(record.phase), and leaves group \(group) \(namespaces(of: group))")
+        }
+        onStep(.ended, plan, entry.node)
+    }
+
+    /// A cut is a prefix of each log only if times never fall, also from a split to the first entry of its new group.
+    private func checkTime(_ entry: AppliedObservation) {
+        guard entry.entry.kind == .normal, let time = ProposalEnvelope.milliseconds(of: entry.entry.data),
+            let before = newestMilliseconds.updateValue(time, forKey: entry.group), time < before
+        else { return }
+        checker.fail(
+            Self.cutRule, "group \(entry.group), index \(entry.entry.index): the time falls by \(before - time) ms")
+    }
+}

@@ -1,0 +1,47 @@
+import RaftoralBase
+
+/// How the cluster of one seed grows beyond one workflow group. With the defaults, only a story or a test adds groups.
+struct GroupProfile: Sendable {
+    /// The size of each new group.
+    var nodeCount = 3
+    /// The operator stops when the cluster has this many workflow groups.
+    var groupCountMax = 1
+    /// The mean time between two requests of the operator.
+    var pauseMilliseconds: UInt64 = 3_000
+    /// The share of these requests that add an empty group. The others ask for splits.
+    var addPerMille = 0
+    /// The shares of a split's steps that are followed by an abort, by a fault, and by a late copy of an earlier entry.
+    var abortPerMille = 0
+    var faultPerMille = 0
+    var echoPerMille = 0
+    /// The mean time between two calls to each ledger; nil if there are none.
+    var ledgerPauseMilliseconds: UInt64? = 400
+
+    // Calls between groups wait for as long as the groups' times differ, so a seed must keep these within seconds.
+    static let driftPartsPerMillionMax = 5_000
+    static let clockJumpMillisecondsMax: UInt64 = 1_000
+
+    init() {}
+
+    init(drawnFrom random: inout SeededRandom) {
+        nodeCount = random.chance(perMille: 300) ? 1 : 3
+        groupCountMax = nodeCount == 1 ? random.draw(3...5) : random.draw(2...3)
+        pauseMilliseconds = random.drawLogarithmic(1_000...6_000)
+        addPerMille = random.pick([0, 150, 400]) ?? 0
+        abortPerMille = random.pick([0, 100, 300]) ?? 0
+        faultPerMille = random.pick([0, 150, 400]) ?? 0
+        echoPerMille = random.pick([0, 300]) ?? 0
+    }
+}
+
+extension FaultProfile {
+    /// Scenarios follow each other closely, so that a split meets one. The lighter load pays for them and for the further nodes.
+    mutating func adaptToGroups() {
+        driftPartsPerMillionMax = min(driftPartsPerMillionMax, GroupProfile.driftPartsPerMillionMax)
+        thinkMilliseconds = max(thinkMilliseconds, 500)
+        let workerThinkMilliseconds = 4 * thinkMilliseconds
+        workers?.thinkMilliseconds = workerThinkMilliseconds
+        scenarios += [ScenarioKind](repeating: .nexus, count: scenarios.count / 5)
+        scenarioPauseMilliseconds = 1_000
+    }
+}

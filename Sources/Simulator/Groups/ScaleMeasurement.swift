@@ -1,0 +1,104 @@
+import RaftoralBase
+import RaftoralClusterClient
+import RaftoralOperatorMessages
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+
+/// What the busiest node does in a second, in a calm cluster whose groups all have the same load. Each group has 3 nodes and one
+/// namespace, 2 nodes are spare, and every call goes to a random node.
+package struct ScaleMeasurement {
+    package let nodeCount: Int
+    /// Completed in the whole cluster.
+    package let workflowCount: Int
+    /// Applied, in both of the node's groups.
+    package let entryCount: Int
+    /// Writes to connections that the node has sent or received.
+    package let messageCount: Int
+    package let byteCount: Int
+    package let outcome: SimulationOutcome
+
+    /// Started in each group.
+    package static let workflowsPerSecond: UInt64 = 100
+
+    package init(groupCount: Int, seed: UInt64, seconds: UInt64) {
+        var options = SimulationOptions(seed: seed)
+        (options.clientCount, options.profile, options.groupProfile) = (0, .calm, GroupProfile())
+        options.groupProfile?.ledgerPauseMilliseconds = nil
+        options.profile?.tickMilliseconds = Limits().raft.tickMilliseconds
+        // With equal latencies and caches, the largest of many groups is not larger by chance.
+        options.profile?.latency = 250_000...250_000
+        options.variesCaches = false
+        let simulation = Simulation(options)
+        guard let groups = simulation.groups else { invariantBroken("the options ask for groups") }
+        simulation.begin()
+        groups.addSpares(3 * groupCount - 1)
+        for _ in 1..<groupCount { groups.add() }
+        groups.settle()
+        let load = SteadyLoad(simulation)
+        for group in groups.membership.workflowGroups { simulation.operators.loop.deliver { load.begin(in: group) } }
+        simulation.pass(.seconds(2))
+        let (before, completed) = (simulation.active.map(Self.counts), load.completedCount)
+        simulation.pass(.seconds(seconds))
+        let after = simulation.active.map(Self.counts)
+        let most = (0..<3).map { kind in (zip(before, after).map { $1[kind] - $0[kind] }.max() ?? 0) / Int(seconds) }
+        (entryCount, messageCount, byteCount) = (most[0], most[1], most[2])
+        (nodeCount, workflowCount) = (after.count, (load.completedCount - completed) / Int(seconds))
+        outcome = simulation.finish()
+    }
+
+    private static func counts(of member: SimulatedMember) -> [Int] {
+        [member.appliedEntryCount, member.loop?.segmentCount ?? 0, member.loop?.carriedByteCount ?? 0]
+    }
+}
+
+/// Starts workflows at a fixed rate, and completes each with its first task.
+private final class SteadyLoad {
+    private let client: ScenarioClient
+    private let connections: [NodeConnection]
+    private(set) var completedCount = 0
+
+    init(_ simulation: Simulation) {
+        let client = simulation.operators.client(named: "load")
+        self.client = client
+        connections = simulation.addresses.map { address in
+            let connection = client.connect()
+            connection.target = address
+            return connection
+        }
+    }
+
+    func begin(in group: GroupID) {
+        let name = "tenant-\(group)"
+        let request = Temporal.RegisterNamespaceRequest(
+            namespace: name, workflowExecutionRetentionPeriod: Script.forever, data: [namespaceGroupKey: "\(group)"])
+        client.send(request, tolerating: .alreadyExists) { [self] _ in
+            for _ in 0..<4 { poll(name) }
+            start(1, in: name)
+        }
+    }
+
+    private func start(_ number: Int, in namespace: String) {
+        var request = client.startRequest("w-\(number)")
+        request.namespace = namespace
+        call(request) { _ in }
+        client.after(1_000 / ScaleMeasurement.workflowsPerSecond) { [self] in start(number + 1, in: namespace) }
+    }
+
+    private func poll(_ namespace: String) {
+        call(Temporal.PollWorkflowTaskQueueRequest(namespace: namespace, taskQueue: .init(name: client.name))) {
+            [self] task in
+            poll(namespace)
+            guard !task.taskToken.isEmpty else { return }
+            var completion = task.completion([.completeWorkflowExecutionCommandAttributes(.init())])
+            completion.namespace = namespace
+            call(completion) { [self] _ in completedCount += 1 }
+        }
+    }
+
+    private func call<Request: MethodRequest>(_ request: Request, completion: @escaping (Request.Answer) -> Void) {
+        let connection = client.random.pick(connections)
+        client.call(Request.methodPath, request, Request.Answer.self, over: connection, waitSeconds: 30) { result in
+            if let answer = try? result.get() { completion(answer) }
+        }
+    }
+}

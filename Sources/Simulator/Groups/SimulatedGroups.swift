@@ -1,0 +1,223 @@
+import RaftoralBase
+@_spi(Simulation) import RaftoralCluster
+import RaftoralClusterClient
+import RaftoralMessages
+import RaftoralProtobuf
+
+/// The operator who starts spare nodes, adds groups, splits them and aborts splits, and the faults that aim at the steps of a split.
+final class SimulatedGroups {
+    static let endRule = "every split ends"
+    /// The namespace of the second ledger.
+    static let tenant = "tenant"
+
+    let profile: GroupProfile
+    private(set) var ledgers: [Ledger] = []
+    /// A story hears of each step just after the turn in which a node has taken it.
+    var onStep: (GroupChecker.Step, GroupRecord) -> Void = { _, _ in }
+    private unowned let simulation: Simulation
+    private var random: SeededRandom
+    private var requestCount = 0
+
+    private static let aimedFaults: [Fault.Kind] = [
+        .kill, .powerLoss, .shutDown, .pause, .isolate, .split, .slowDisk, .diskFull, .diskError, .allLosePower,
+    ]
+
+    /// Returns nil if the cluster keeps its one group.
+    init?(_ simulation: Simulation) {
+        guard simulation.options.hasGroups else { return nil }
+        var random = simulation.world.random("groups")
+        profile = simulation.options.groupProfile ?? GroupProfile(drawnFrom: &random)
+        (self.simulation, self.random) = (simulation, random)
+    }
+
+    private var truth: GroupChecker { simulation.checker.groups }
+    var membership: MembershipState { truth.membership }
+
+    func begin() {
+        truth.onStep = { [unowned self] step, plan, node in
+            simulation.disturb()
+            simulation.operators.log.record("sees plan \(plan) \(step) on node \(node)")
+            simulation.world.schedule(after: 0) { [unowned self] in follow(step, of: plan, on: node) }
+        }
+        if profile.groupCountMax > 1 {
+            addSpares(profile.nodeCount)
+            growLater()
+        }
+        guard let pause = profile.ledgerPauseMilliseconds else { return }
+        ledgers = [defaultNamespace, Self.tenant].map {
+            Ledger(in: $0, pauseMilliseconds: pause, simulation.operators.client(named: "ledger-\($0)"))
+        }
+        for ledger in ledgers { simulation.operators.loop.deliver(ledger.begin) }
+    }
+
+    func stopAsking() { for ledger in ledgers { ledger.isAsking = false } }
+
+    /// No split is open, and each node runs the group that the membership gives it.
+    var isSettled: Bool {
+        membership.groups.allSatisfy(\.isSettled) && !truth.isAnyFrozen
+            && simulation.active.allSatisfy { $0.node != nil && ($0.workflowGroup?.id ?? .spare) == group(of: $0) }
+    }
+
+    /// What has to happen before the seed can end.
+    var goal: ScenarioClient.Goal? {
+        guard !isSettled else { return ledgers.compactMap(\.client.goal).first }
+        let plans = membership.groups.map { "\($0.groupID) is \($0.phase)\($0.isSettled ? "" : " and open")" }
+        return .init(rule: Self.endRule, detail: "of the groups, \(plans.joined(separator: ", "))")
+    }
+
+    func count(into statistics: inout SimulationStatistics) {
+        let aborted = membership.groups.filter { $0.phase == .aborted }
+        statistics.addedGroups = membership.groups.count { !$0.isSplit }
+        statistics.splits = membership.groups.count { $0.isSplit && $0.exists }
+        statistics.abortedSplits = aborted.count
+        statistics.thawedSplits = aborted.count { truth.hasFrozen($0.groupID) }
+    }
+
+    // MARK: - Machines
+
+    func group(of member: SimulatedMember) -> GroupID? { member.nodeID.flatMap { membership.group(ofNode: $0) } }
+
+    func machines(of nodes: [NodeID]) -> [SimulatedMember] {
+        simulation.active.filter { $0.nodeID.map(nodes.contains) == true }
+    }
+
+    func anyGroup() -> GroupID { random.pick(membership.workflowGroups) ?? .firstWorkflows }
+
+    /// A group keeps three nodes. A spare node may leave at any step of a split that takes three.
+    func mayLeave(_ member: SimulatedMember) -> Bool {
+        group(of: member).map { $0 == .spare ? profile.nodeCount > 1 : membership.members(of: $0).count > 3 } ?? false
+    }
+
+    private var freeSpares: [NodeID] {
+        let leaver = simulation.leaving?.member.nodeID
+        return membership.members(of: .spare).map(\.nodeID).filter {
+            $0 != leaver && membership.plan(ofNode: $0) == nil && !machines(of: [$0]).isEmpty
+        }
+    }
+
+    // MARK: - The operator of a seed
+
+    private func growLater() {
+        simulation.world.schedule(after: .milliseconds(random.draw(1...2 * profile.pauseMilliseconds))) {
+            [unowned self] in
+            guard simulation.isRough, membership.workflowGroups.count < profile.groupCountMax else { return }
+            if !simulation.isCalmed { grow() }
+            growLater()
+        }
+    }
+
+    private func grow() {
+        let spares = simulation.active.count { (group(of: $0) ?? $0.joinedGroup) == .spare }
+        // Groups of one node are cheap enough for two splits at a time.
+        for _ in 0..<max(0, max(2, profile.nodeCount) - spares) { simulation.addMember(to: .spare).start() }
+        guard freeSpares.count >= profile.nodeCount else { return }
+        if random.chance(perMille: profile.addPerMille) { return ask(addition()) }
+        let source = random.chance(perMille: 700) ? truth.owner(of: defaultNamespace) ?? anyGroup() : anyGroup()
+        let names = truth.namespaces(of: source).filter { random.chance(perMille: $0 == defaultNamespace ? 800 : 500) }
+        if !names.isEmpty { ask(splitting(names, of: source)) }
+    }
+
+    private func addition() -> AddGroupRequest {
+        requestCount += 1
+        return AddGroupRequest(nodeIDs: Array(freeSpares.prefix(profile.nodeCount)), requestID: "g-\(requestCount)")
+    }
+
+    private func splitting(_ names: [String], of source: GroupID) -> SplitGroupRequest {
+        let new = addition()
+        return SplitGroupRequest(groupID: source, namespaces: names, nodeIDs: new.nodeIDs, requestID: new.requestID)
+    }
+
+    /// Asks any node once. The membership shows what has come of it.
+    func ask<Request: MethodRequest>(_ request: Request) {
+        guard let asked = random.pick(simulation.active.filter { $0.node != nil }) else { return }
+        let log = simulation.operators.log
+        simulation.operators.connect(to: asked.address) { client in
+            client.call(Request.methodPath, request, Request.Answer.self, timeout: .seconds(5)) { result in
+                if case .failure(let status) = result { log.record("\(Request.methodPath): \(status)") }
+                client.close()
+            }
+        }
+    }
+
+    // MARK: - What follows a step
+
+    private func follow(_ step: GroupChecker.Step, of plan: GroupID, on node: NodeID) {
+        guard let record = membership.record(of: plan) else { return }
+        onStep(step, record)
+        simulation.world.schedule(after: random.drawLogarithmic(10_000...50_000_000)) { [unowned self] in
+            guard simulation.isRough, !simulation.isCalmed else { return }
+            // Each founder takes these steps.
+            let repeats = step == .regrouping || step == .founded ? profile.nodeCount : 1
+            if random.chance(perMille: profile.abortPerMille / repeats) { ask(AbortSplitRequest(groupID: plan)) }
+            if random.chance(perMille: profile.faultPerMille / repeats) { strike(record, node) }
+            if random.chance(perMille: profile.echoPerMille), let earlier = random.pick(membership.groups) {
+                echo(earlier, isEnd: random.chance(perMille: 500))
+            }
+        }
+    }
+
+    private func strike(_ plan: GroupRecord, _ actor: NodeID) {
+        let leaders = [.membership, plan.sourceGroupID, plan.groupID].compactMap { simulation.leader(of: $0) }
+        let kinds = Self.aimedFaults.filter { simulation.profile.weights[$0, default: 0] > 0 }
+        let victims = random.chance(perMille: 400) ? machines(of: [actor]) : leaders + machines(of: plan.founders)
+        guard let kind = random.pick(kinds), let victim = random.pick(victims), victim.isUp else { return }
+        let duration = Nanoseconds.milliseconds(random.drawLogarithmic(20...10_000))
+        simulation.operators.log.record("sees \(kind) hit \(victim.host) for \(duration / 1_000_000) ms")
+        simulation.statistics.faults += 1
+        simulation.inflict(Fault(kind: kind, at: 0, duration: duration, choice: random.next()), on: victim)
+    }
+
+    /// Proposes an entry of a decided split again, as a former leader whose proposal was held up does.
+    func echo(_ plan: GroupRecord, isEnd: Bool) {
+        guard plan.isSplit, plan.phase != .planned, let leader = simulation.leader(of: plan.sourceGroupID) else {
+            return
+        }
+        let entry: SplitEntry =
+            isEnd
+            ? .end(plan: plan.groupID, isCommitted: plan.exists, namespaces: plan.namespaces)
+            : .split(plan: plan.groupID, founders: plan.founders, namespaces: plan.namespaces)
+        leader.loop?.deliver {
+            guard let cluster = leader.cluster else { return }
+            cluster.group.propose(cluster.machine.payload(for: entry), nil, byteCountMax: .max) { _ in }
+        }
+    }
+
+    // MARK: - Steps of stories, which let time pass
+
+    func wait(for what: String, rule: String = "liveness", until isReached: () -> Bool) {
+        guard !simulation.pass(.seconds(simulation.options.recoverySeconds), until: isReached) else { return }
+        simulation.checker.fail(rule, "waited in vain for \(what); \(simulation.whatIsMissing)")
+    }
+
+    func settle() { wait(for: "the groups to settle", rule: Self.endRule) { isSettled } }
+
+    func addSpares(_ count: Int) {
+        let machines = (0..<count).map { _ in simulation.addMember(to: .spare) }
+        for machine in machines { machine.start() }
+        wait(for: "the spare nodes") { machines.allSatisfy { $0.node != nil } }
+    }
+
+    /// Returns when the group is recorded.
+    @discardableResult
+    func add() -> GroupID? { insist(on: addition()) }
+
+    /// Returns when the split is planned.
+    @discardableResult
+    func split(_ names: [String]) -> GroupID? {
+        wait(for: "the namespaces") { names.allSatisfy { truth.owner(of: $0) != nil } }
+        return names.first.flatMap(truth.owner).flatMap { insist(on: splitting(names, of: $0)) }
+    }
+
+    private func insist(on request: some MethodRequest) -> GroupID? {
+        let count = membership.groups.count
+        var dueAt = simulation.world.now
+        wait(for: "a new group") {
+            guard membership.groups.count == count else { return true }
+            guard simulation.world.now >= dueAt else { return false }
+            dueAt += .milliseconds(500)
+            ask(request)
+            return false
+        }
+        return membership.groups.dropFirst(count).first?.groupID
+    }
+}

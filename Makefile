@@ -195,6 +195,10 @@ simulate-speed: deps ## measure how much faster than real time the simulator run
 	@$(if $(PROGRAMS),,$(SIMULATOR_BUILD) --product raftoral-sim)
 	@$(SIMULATOR) --speed $(if $(SECONDS),--seconds $(SECONDS))
 
+simulate-scale: deps ## measure the busiest of 50 simulated nodes
+	@$(if $(PROGRAMS),,$(SIMULATOR_BUILD) --product raftoral-sim)
+	@$(SIMULATOR) --scale
+
 fuzz: deps ## run libFuzzer, SECONDS=60 for each target
 	@SECONDS_EACH="$(or $(SECONDS),60)" scripts/fuzz.sh
 

@@ -25,7 +25,7 @@ versions() { make versions; }
 # Release 0.2.0 is the last one whose state store is migrated run by run.
 migration() { PYTEST_ADDOPTS="-k 'migration or killed'" make versions PREVIOUS=343bc61; }
 examples() { scripts/old-examples.sh; }
-simulate() { make simulate COUNT="${COUNT:-1000}" && make simulate-speed; }
+simulate() { make simulate COUNT="${COUNT:-1000}" && make simulate-speed && make simulate-scale; }
 models() { scripts/deps.sh spin gcc && scripts/check-models.sh; }
 kills() { make crash; }
 churn() { make churn; }

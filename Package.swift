@@ -22,7 +22,7 @@ let imports: KeyValuePairs = [
     "Router": "Transport Protobuf Messages Access DequeModule",
     "Cluster":
         "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging DequeModule Synchronization",
-    "Archive": "Raft Storage Protobuf Messages Access Cluster CArchiveShims CZstd DequeModule",
+    "Archive": "Raft Storage Protobuf Messages Access ClusterClient Cluster CArchiveShims CZstd DequeModule",
     "ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
     "Web": "Transport Messages Access ProtoJSON Router Cluster Page Logging Glibc",
     "Audit": "Transport Protobuf Messages Access ProtoJSON Router Cluster Reactor Logging",

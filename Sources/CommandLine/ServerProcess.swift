@@ -118,7 +118,8 @@ final class ServerProcess {
     private func follow(_ options: StandbyOptions) async throws {
         let (configuration, logger) = (settings.configuration, Logger(label: "raftoral"))
         let server = try StandbyServer(
-            configuration, clusterID: options.cluster, security: settings.security, on: loop, logger: logger)
+            configuration, clusterID: options.cluster, group: options.group.map { GroupID($0) },
+            security: settings.security, on: loop, logger: logger)
         standby = server
         defer { standby = nil }
         server.standby.onEvent = StandbyLog(logger, clock: loop.clock).record

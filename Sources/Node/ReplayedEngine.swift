@@ -8,4 +8,5 @@ extension EngineMachine: ReplayedMachine {
     package func evict() { engine.evict { _ in true } }
 
     package var proposers: [NodeID] { engine.proposals.stored.map(\.0) }
+    package var highestGroup: GroupID { engine.namespaces.stubs.all.map(\.groupID).max() ?? .firstWorkflows }
 }

@@ -19,7 +19,8 @@ package final class StandbyServer {
     private let security: Security
 
     package init(
-        _ configuration: NodeConfiguration, clusterID: String?, security files: SecurityFiles, on loop: EventLoop,
+        _ configuration: NodeConfiguration, clusterID: String?, group: GroupID?, security files: SecurityFiles,
+        on loop: EventLoop,
         logger: Logger
     ) throws {
         guard let archive = configuration.archive else { invariantBroken("a standby has an archive") }
@@ -32,7 +33,7 @@ package final class StandbyServer {
             metrics: MetricsRegistry(), logger: logger)
         standby = try Standby(
             directory: configuration.dataDirectory, address: configuration.advertised(bound: configuration.address),
-            clusterID: clusterID, store: try ObjectStores.open(archive.location, on: loop),
+            clusterID: clusterID, group: group, store: try ObjectStores.open(archive.location, on: loop),
             keys: try ArchiveKeys(file: archive.keyFile, acceptsPlain: archive.isPlain, disk: FileDisk()),
             machines: Node.machines(limits: configuration.limits) { logger.info("\($0)") }, environment: environment,
             limits: configuration.limits)

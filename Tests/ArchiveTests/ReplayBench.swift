@@ -13,6 +13,7 @@ final class ListMachine: ReplayedMachine {
     var indexes: [UInt8] = []
     let (newestMilliseconds, recognisedProposalCount, wantsStoring) = (Int64(0), UInt64(0), false)
     let proposers: [NodeID] = [9]
+    let highestGroup = GroupID.firstWorkflows
 
     func apply(_: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal _: AnyObject?) -> Bool {
         indexes.append(UInt8(truncatingIfNeeded: entry.index.rawValue))

@@ -69,10 +69,10 @@ final class StandbyTests: XCTestCase {
         try ReplayBench.run { bench in
             try await bench.gap(upTo: 2)
             var report = try await bench.follow()
-            let early = await bench.seal(report, .stopEntry(3))
+            let early = await bench.seal(report, .stopEntries([1: 3]))
             XCTAssert(early.contains("before the stop entry 3"), early)
             try await bench.log(upTo: 3)
-            let first = await bench.seal(report, .stopEntry(3))
+            let first = await bench.seal(report, .stopEntries([1: 3]))
             report.record.address = "127.0.0.1:2"
             let second = await bench.seal(report, .archivedBound)
             XCTAssertEqual([first, second], Array(repeating: "127.0.0.1:1 after 3 waits 0", count: 2))

@@ -1,6 +1,6 @@
 import RaftoralBase
 
-/// The log of one cluster in an object store. Each object is named by the index after the one before it, and a name can be created
+/// The log of one group in an object store. Each object is named by the index after the one before it, and a name can be created
 /// only once, so writers cannot fork the chain. Tests/Models/fence.pml checks the rules. Confined to the loop.
 ///
 /// Each method makes one attempt, and can be repeated after a failure.
@@ -19,6 +19,7 @@ package final class ArchiveChain {
 
     package let store: any ObjectStore
     package let clusterID: String
+    package let group: GroupID
     package let names: ObjectNames
     package let keys: ArchiveKeys
     package let codec: ObjectCodec
@@ -26,18 +27,42 @@ package final class ArchiveChain {
     package let bugs: ArchiveBugs
     /// For the simulator: hears each link that `append` or `end` has confirmed.
     package var didAccept: (ObjectHeader) -> Void = { _ in }
-    private var knownFloor: LogIndex = 1
+    private(set) var knownFloor: LogIndex = 1
 
-    package init(_ store: any ObjectStore, clusterID: String, keys: ArchiveKeys, work: any Work, bugs: ArchiveBugs = [])
-    {
+    package init(
+        _ store: any ObjectStore, clusterID: String, group: GroupID = .firstWorkflows, keys: ArchiveKeys,
+        work: any Work, bugs: ArchiveBugs = []
+    ) {
         (self.store, self.clusterID, self.keys, self.work, self.bugs) = (store, clusterID, keys, work, bugs)
-        names = ObjectNames(clusterID: clusterID, group: .firstWorkflows)
+        (self.group, names) = (group, ObjectNames(clusterID: clusterID, group: group))
         codec = ObjectCodec(keys: keys, location: store.location)
     }
 
-    /// The chain of another cluster in the same store.
+    /// The chain of this group of another cluster in the same store.
     package func chain(of clusterID: String) -> ArchiveChain {
-        ArchiveChain(store, clusterID: clusterID, keys: keys, work: work, bugs: bugs)
+        ArchiveChain(store, clusterID: clusterID, group: group, keys: keys, work: work, bugs: bugs)
+    }
+
+    package func chain(ofGroup other: GroupID) -> ArchiveChain {
+        other == group
+            ? self : ArchiveChain(store, clusterID: clusterID, group: other, keys: keys, work: work, bugs: bugs)
+    }
+
+    /// The groups of this cluster that have a log, in order. It reads no object, so a bad one hides no group.
+    package func listedGroups() async throws(ArchiveError) -> [GroupID] {
+        let prefix = clusterID + "/"
+        var (found, after) = (Set([GroupID.firstWorkflows]), "")
+        for _ in 0..<GroupChains.archivedGroupCountMax {
+            guard let name = try await store.page(prefix, after: after, countMax: 1).first else {
+                return found.ordered()
+            }
+            let folder = String(name.dropFirst(prefix.count).prefix { $0 != "/" })
+            after = max(name, prefix + folder + "/~")
+            guard let number = UInt64(folder), (1..<GroupID.spare.rawValue).contains(number) else { continue }
+            let log = ObjectNames(clusterID: clusterID, group: GroupID(number)).logFolder
+            if try await !store.page(log, after: "", countMax: 1).isEmpty { found.insert(GroupID(number)) }
+        }
+        throw .refused("\(codec.describe(prefix)) is full of files that Raftoral did not write: move them away")
     }
 
     /// The clusters that have a log in the store.
@@ -174,7 +199,8 @@ package final class ArchiveChain {
     }
 
     private func check(_ header: ObjectHeader, isNamed first: LogIndex) throws(ArchiveError) {
-        guard header.first != first || header.kind == .imagePart || header.kind == .manifest else { return }
+        let isLink = header.kind == .entries || header.kind == .gap || header.kind == .seal
+        guard header.first != first || !isLink || header.source ?? 0 >= group else { return }
         throw .damaged(object: codec.describe(names.log(first)), reason: "its header does not match its name")
     }
 

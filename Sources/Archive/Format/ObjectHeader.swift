@@ -7,13 +7,15 @@ import RaftoralProtobuf
 package struct ObjectHeader: Equatable, Sendable {
     package enum Kind: UInt8, Sendable {
         case entries = 1
-        /// The entries are lacking. `image`, or else the chain of `predecessor`, gives the state at `last`.
+        /// The entries are lacking. `image`, or else the chain of `predecessor` or of `source`, gives the state at `last`.
         case gap
-        /// The chain ends before `first`. `members` is the cluster that continues.
+        /// The chain ends before `first`. `members` is the cluster that continues; with several groups it has only its id.
         case seal
         case imagePart
         /// The image is complete.
         case manifest
+        /// Where each group of a sealed cluster continues. `members` is the successor.
+        case cut
     }
 
     /// Indexes, times and sizes are below this, so that no sum of two overflows.
@@ -43,6 +45,9 @@ package struct ObjectHeader: Equatable, Sendable {
     package var image: ImageName?
     /// The id of the cluster whose seal has made this one. Only the first gap of a chain has it.
     package var predecessor: String?
+    /// The group whose split at `last` has made this one. Only the first gap of a chain has it.
+    package var source: GroupID?
+    package var branches: [Branch] = []
     /// A manifest has the size and the CRC-32C of the whole file, and the number of its parts.
     package var imageByteCount: UInt64 = 0
     package var imageChecksum: UInt32 = 0
@@ -56,6 +61,7 @@ package struct ObjectHeader: Equatable, Sendable {
         (next.kind, next.first, next.program) = (kind, last + 1, Version.text)
         (next.firstMilliseconds, next.digestBefore) = (lastMilliseconds, digestAfter)
         (next.previousGap, next.image, next.predecessor) = (self.kind == .gap ? first : previousGap, nil, nil)
+        next.source = nil
         return next
     }
 
@@ -74,6 +80,12 @@ package struct ObjectHeader: Equatable, Sendable {
         writer.append(text: program)
         writer.append(text: predecessor ?? "")
         writer.append(string: members.encoded())
+        writer.append(varint: source?.rawValue ?? 0)
+        writer.append(varint: UInt64(branches.count))
+        for branch in branches {
+            writer.append(varint: branch.group.rawValue)
+            writer.append(varint: UInt64(clamping: branch.sinceMilliseconds))
+        }
     }
 
     init(from reader: inout ByteReader) throws(MalformedBytes) {
@@ -96,6 +108,11 @@ package struct ObjectHeader: Equatable, Sendable {
         let encoded = try reader.string()
         guard let members = try? MembershipState(decoding: encoded) else { throw reader.expected("the members") }
         self.members = members
+        let sourceNumber = try reader.number(below: GroupID.spare.rawValue)
+        source = sourceNumber == 0 ? nil : GroupID(sourceNumber)
+        for _ in 0..<(try reader.count(minimumByteCount: 2)) {
+            branches.append(Branch(group: try reader.group(), sinceMilliseconds: Int64(try reader.number())))
+        }
         guard isConsistent else { throw reader.expected("a header whose fields agree") }
     }
 
@@ -106,8 +123,9 @@ package struct ObjectHeader: Equatable, Sendable {
         else { return false }
         switch kind {
         case .entries: return first <= last
-        case .gap: return first <= last && (image != nil || predecessor != nil)
+        case .gap: return first <= last && (image != nil || predecessor != nil || source != nil)
         case .seal: return first == last + 1 && ObjectNames.isClusterID(members.clusterID)
+        case .cut: return ObjectNames.isClusterID(members.clusterID)
         case .imagePart: return true
         case .manifest: return image != nil && partCount <= imageByteCount
         }
@@ -121,6 +139,12 @@ extension ByteReader {
         let number = try varint()
         guard number < end else { throw expected("a number below \(end)") }
         return number
+    }
+
+    mutating func group() throws(MalformedBytes) -> GroupID {
+        let group = GroupID(try number(below: GroupID.spare.rawValue))
+        guard group != .membership else { throw expected("a workflow group") }
+        return group
     }
 
     /// Messages may show such a text as it is.

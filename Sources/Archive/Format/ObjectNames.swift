@@ -5,9 +5,12 @@ package struct ObjectNames: Sendable {
     package let logFolder: String
     package let floorFolder: String
     package let imageFolder: String
+    /// All groups of the cluster share this name.
+    package let cut: String
 
     package init(clusterID: String, group: GroupID) {
         let folder = "\(clusterID)/\(group)/"
+        cut = "\(clusterID)/cut"
         (logFolder, floorFolder, imageFolder) = (folder + "log/", folder + "floor/", folder + "image/")
     }
 

@@ -13,16 +13,9 @@ package struct ArchiveSurvey {
     package init(_ chain: ArchiveChain) async throws(ArchiveError) {
         guard let end = try await chain.end() else { throw chain.lack(of: 1) }
         (self.chain, self.end) = (chain, end)
-        var floor = try await chain.floor()
-        var name = end.kind == .gap ? end.first : end.previousGap
-        while name >= floor {
-            let gap = try await chain.header(name)
-            floor = try await chain.floor()
-            guard name >= floor else { break }
-            guard let gap else { throw .missing(object: chain.describe(log: name)) }
-            gaps.insert(gap, at: 0)
-            name = gap.previousGap
-        }
+        gaps = try await chain.gaps(upTo: end)
+        let floor = try await chain.floor()
+        gaps.removeAll { $0.first < floor }
         // A replay cannot continue from an image within a gap.
         images = try await ArchiveImages(chain).complete().filter { [gaps] image in
             image.index >= floor && image.index <= end.last
@@ -51,6 +44,19 @@ package struct ArchiveSurvey {
 }
 
 extension ArchiveChain {
+    /// The gaps that are not pruned and whose names follow `known`, oldest first.
+    func gaps(upTo end: ObjectHeader, after known: LogIndex = 0) async throws(ArchiveError) -> [ObjectHeader] {
+        var (gaps, name) = ([ObjectHeader](), end.kind == .gap ? end.first : end.previousGap)
+        while name > known, name >= knownFloor {
+            let gap = try await header(name)
+            guard try await floor() <= name else { break }
+            guard let gap else { throw .missing(object: describe(log: name)) }
+            gaps.insert(gap, at: 0)
+            name = gap.previousGap
+        }
+        return gaps
+    }
+
     /// Without an id, this is the chain of the only cluster in the store that has no successor there.
     package static func choose(_ clusterID: String?, in store: any ObjectStore, keys: ArchiveKeys, work: any Work)
         async throws(ArchiveError) -> ArchiveChain

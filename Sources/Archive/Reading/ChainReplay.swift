@@ -13,6 +13,8 @@ final class ChainReplay {
     /// Of the log object that covers the store's index. Nil until that object has shown that the store belongs to the chain.
     private(set) var header: ObjectHeader?
     private(set) var milliseconds: Int64 = 0
+    /// As `Replayer.undividedIndex`.
+    var undividedIndex: LogIndex?
 
     private let chain: ArchiveChain
     private let environment: Environment
@@ -72,7 +74,8 @@ final class ChainReplay {
             return nil
         }
         header = nil
-        try await onLocalDisk { () throws(StorageError) in try await store.adopt(download.path) }
+        try await onLocalDisk { () throws(StorageError) in try await store.adopt() }
+        if chain.group != .firstWorkflows { await store.dropSources() }
         guard index == image.index else {
             throw .damaged(object: chain.describe(image), reason: "the image has the state at entry \(index)")
         }
@@ -97,6 +100,7 @@ final class ChainReplay {
                 listedAt = listed ?? environment.clock.now
                 return .end
             }
+            if let undividedIndex, object.header.last > undividedIndex, !object.header.branches.isEmpty { break }
             if object.header.kind == .gap, index < object.header.last {
                 guard target.includes(object.header.end) else { return try stop(before: object.header, at: target) }
                 guard try await cross(object.header, to: target) else { return nil }
@@ -151,9 +155,24 @@ final class ChainReplay {
             _ = try await earlier.advance(to: .index(gap.last - 1))
             guard index + 1 == gap.last else { throw earlier.chain.lack(of: index + 1) }
             try await onLocalDisk { () throws(StorageError) in try await store.succeed(by: gap.members) }
+        } else if let source = gap.source {
+            if let own = try await newestImage(for: target), own.name.index >= gap.last { return false }
+            try await split(from: chain.chain(ofGroup: source), at: gap.last)
         }
         if gap.first > 1 { report(.gap(gap)) }
         return true
+    }
+
+    private func split(from source: ArchiveChain, at index: LogIndex) async throws(ArchiveError) {
+        let other = try await onLocalDisk { () throws(StorageError) in try store.openSource(source.group) }
+        let earlier = ChainReplay(source, into: other, environment, report: report)
+        _ = try await earlier.advance(to: .index(index))
+        guard earlier.index >= index else { throw source.lack(of: earlier.index + 1) }
+        guard earlier.index == index, let split = other.machine.split, split.plan == chain.group else {
+            throw .foreign(
+                object: chain.describe(log: 1), reason: "group \(source.group) has no split at entry \(index)")
+        }
+        try await onLocalDisk { () throws(StorageError) in try await store.adoptSource(founders: split.founders) }
     }
 
     private func stop(before gap: ObjectHeader, at target: ReplayTarget) throws(ArchiveError) -> ReplayStop {

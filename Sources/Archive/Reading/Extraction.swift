@@ -89,9 +89,13 @@ extension Replayer {
     }
 
     /// Removes only the files that a replayer makes.
-    package static func removeFiles(in directory: String, _ disk: any Disk) throws(DiskError) {
-        let prefixes = [StateStore.suffix, "-"].map { "\(GroupID.firstWorkflows)\($0)" }
-        for name in try disk.list(directory) where prefixes.contains(where: { name.hasPrefix($0) }) {
+    package static func removeFiles(
+        in directory: String, _ disk: any Disk, of isMeant: (GroupID) -> Bool = { _ in true }
+    ) throws(DiskError) {
+        for name in try disk.list(directory) {
+            guard let number = UInt64(name.prefix { $0.isNumber }), number > 0, isMeant(GroupID(number)),
+                name.hasPrefix("\(number)\(StateStore.suffix)") || name.hasPrefix("\(number)-")
+            else { continue }
             try disk.remove("\(directory)/\(name)")
         }
     }

@@ -12,13 +12,10 @@ struct ImageDownload {
     let environment: Environment
     let report: (ReplayEvent) -> Void
 
-    /// A state store removes a file of this name when it opens, so a crash leaves nothing behind.
-    var path: String { "\(store.directory)/\(GroupID.firstWorkflows)-download" }
-
     /// Returns the manifest.
     func run() async throws(ArchiveError) -> ObjectHeader {
         let manifest = try await ArchiveImages(chain).manifest(of: image)
-        let (disk, path, directory) = (environment.disk, path, store.directory)
+        let (disk, path, directory) = (environment.disk, store.incomingPath, store.directory)
         let file = try await onWorker { () throws(DiskError) -> any DiskFile in
             try? disk.remove(path)
             let free = try disk.availableByteCount(directory)

@@ -19,7 +19,7 @@ package struct LogScan {
     package func run(
         during milliseconds: ClosedRange<Int64>, visit: (Item) -> Void, shouldContinue: (ArchivePoint) -> Bool
     ) async throws(ArchiveError) {
-        let stream = LogStream(chain, from: try await name(before: milliseconds.lowerBound), executor: executor)
+        let stream = LogStream(chain, from: try await chain.name(reaching: milliseconds.lowerBound), executor: executor)
         defer { stream.close() }
         while true {
             let step = try await stream.next()
@@ -40,15 +40,17 @@ package struct LogScan {
             guard header.lastMilliseconds <= milliseconds.upperBound, shouldContinue(header.end) else { return }
         }
     }
+}
 
+extension ArchiveChain {
     /// Finds the object after the last one that ends before the time, by bisection. Times never fall along the chain.
-    private func name(before milliseconds: Int64) async throws(ArchiveError) -> LogIndex {
-        var low = try await chain.floor()
-        guard milliseconds > 0, var high = try await chain.lastName(from: low) else { return low }
+    func name(reaching milliseconds: Int64) async throws(ArchiveError) -> LogIndex {
+        var low = try await floor()
+        guard milliseconds > 0, var high = try await lastName(from: low) else { return low }
         while low < high {
             let middle = LogIndex((low.rawValue + high.rawValue) / 2)
-            if let name = try await chain.logNames(after: middle - 1, countMax: 1).first, name < high,
-                let header = try await chain.header(name), header.kind != .seal, header.lastMilliseconds < milliseconds
+            if let name = try await logNames(after: middle - 1, countMax: 1).first, name < high,
+                let header = try await self.header(name), header.kind != .seal, header.lastMilliseconds < milliseconds
             {
                 low = header.last + 1
             } else {

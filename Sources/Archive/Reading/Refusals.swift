@@ -26,7 +26,8 @@ extension ArchiveChain {
     /// The chain ends before an object that it needs. Only its first object may still come.
     func lack(of name: LogIndex) -> ArchiveError {
         guard name == 1 else { return .missing(object: describe(log: name)) }
-        let text = "\(store.location) has no log of cluster \(clusterID). Check the id, or wait for its first image"
+        let owner = (group == .firstWorkflows ? "" : "group \(group) of ") + "cluster \(clusterID)"
+        let text = "\(store.location) has no log of \(owner). Check the id, or wait for its first image"
         return .store(ObjectStoreError(.unavailable, text))
     }
 

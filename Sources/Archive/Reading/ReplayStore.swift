@@ -10,6 +10,8 @@ package protocol ReplayedMachine: StateMachine {
     func evict()
     /// The nodes whose proposals the state remembers.
     var proposers: [NodeID] { get }
+    /// The highest group to which the state has given a namespace.
+    var highestGroup: GroupID { get }
 }
 
 /// A state store with its machine, outside a cluster. The loop applies entries while another thread writes the batch before them.
@@ -26,7 +28,10 @@ final class ReplayStore {
     var onEntry: (Entry) -> Void = { _ in }
 
     private let store: StateStore
-    private let clock: any Clock
+    private let machines: StateMachines
+    private let environment: Environment
+    /// The store of the group from which this one is split, while that is being replayed.
+    private var source: ReplayStore?
     let limits: Limits
     let directory: String
     /// What was applied since the last batch was taken.
@@ -35,11 +40,13 @@ final class ReplayStore {
     private var writing: Promise<Result<Void, StorageError>>?
 
     /// Blocks.
-    init(directory: String, machines: StateMachines, environment: Environment, limits: Limits) throws(StorageError) {
-        (clock, self.limits, self.directory) = (environment.clock, limits, directory)
-        machine = machines.make(.firstWorkflows)
+    init(_ group: GroupID, directory: String, machines: StateMachines, environment: Environment, limits: Limits)
+        throws(StorageError)
+    {
+        (self.machines, self.environment, self.limits, self.directory) = (machines, environment, limits, directory)
+        machine = machines.make(group)
         store = try StateStore(
-            .firstWorkflows, directory: directory, schema: machines.schema, disk: environment.disk,
+            group, directory: directory, schema: machines.schema, disk: environment.disk,
             work: environment.work, limits: limits.state)
         try load()
     }
@@ -52,13 +59,56 @@ final class ReplayStore {
         (head, unstored) = (stored.head, (0, 0))
     }
 
-    /// The durable image at `path` takes the place of the store, whole or not at all.
-    func adopt(_ path: String) async throws(StorageError) {
+    /// A state store removes a file of this name when it opens, so a crash leaves nothing behind.
+    var incomingPath: String { "\(directory)/\(store.group)-download" }
+
+    /// The durable image at `incomingPath` takes the place of the store, whole or not at all.
+    func adopt() async throws(StorageError) {
         try await finishWriting()
-        try await completed { store.adopt(path, completion: $0) }.get()
+        try await completed { store.adopt(incomingPath, completion: $0) }.get()
         guard !isClosed else { throw .closed }
         head = nil
         try load()
+    }
+
+    // MARK: - Splits
+
+    /// Opens the store of another group in the same directory. It closes with this one at the latest. Blocks.
+    func openSource(_ group: GroupID) throws(StorageError) -> ReplayStore {
+        guard !isClosed else { throw .closed }
+        if let source { return source }
+        let opened = try ReplayStore(
+            group, directory: directory, machines: machines, environment: environment, limits: limits)
+        source = opened
+        return opened
+    }
+
+    /// Takes the file of the source as the founders of a split do. Precondition: the source is at the split.
+    func adoptSource(founders: [NodeID]) async throws(StorageError) {
+        guard let source, var metadata = source.head?.metadata else {
+            invariantBroken("a split continues from a state")
+        }
+        try await source.flush()
+        await source.close()
+        self.source = nil
+        guard !isClosed else { throw .closed }
+        metadata.confState = ConfState(voters: founders.ordered())
+        let (from, to, group, disk) = (source.store.path, incomingPath, store.group, environment.disk)
+        try await environment.work.run { [metadata] () throws(StorageError) in
+            // Under its old name, a file with the new head would be refused after a crash.
+            try StateFiles.remove(to, disk)
+            do throws(DiskError) { try disk.rename(from, to: to) } catch { throw .disk(error) }
+            try StateFiles.remove(from, disk)
+            do throws(DiskError) { try disk.synchronizeDirectory(parentDirectory(of: to)) } catch { throw .disk(error) }
+            try StoreMove.rewriteHead(of: to, as: group, metadata, disk: disk)
+        }
+        try await adopt()
+    }
+
+    /// Removes what is left of the stores of other groups. Blocks.
+    func dropSources() async {
+        await source.take()?.close()
+        try? Replayer.removeFiles(in: directory, environment.disk) { $0 < store.group }
     }
 
     // MARK: - Applying
@@ -81,7 +131,7 @@ final class ReplayStore {
             if isLarge || machine.wantsStoring { try await beginBatch() }
             (machine as? any ReplayedMachine)?.evict()
             // Downloads, signals and the end of a batch need turns of the loop.
-            await completed { done in _ = clock.schedule(after: 0) { done(()) } }
+            await completed { done in _ = environment.clock.schedule(after: 0) { done(()) } }
         }
     }
 
@@ -137,7 +187,7 @@ final class ReplayStore {
     func succeed(by members: MembershipState) async throws(StorageError) {
         try await flush()
         guard let last = head else { invariantBroken("a successor continues from a state") }
-        let batch = Succession.batch(of: machine, after: last, members: members)
+        let batch = Succession.batch(of: machine, in: store.group, after: last, members: members)
         head = batch.head
         write(batch)
         try await finishWriting()
@@ -181,6 +231,7 @@ final class ReplayStore {
     // MARK: - Closing
 
     func close() async {
+        await source.take()?.close()
         try? await finishWriting()
         isClosed = true
         await completed { done in store.close { done(()) } }
@@ -190,6 +241,7 @@ final class ReplayStore {
     func abort() {
         guard !isClosed else { return }
         isClosed = true
+        source?.abort()
         store.close()
     }
 }

@@ -28,6 +28,8 @@ package final class Replayer {
     package var onEvent: (ReplayEvent) -> Void = { _ in }
     /// Hears of each entry after the machine has applied it.
     package var onEntry: ((Entry) -> Void)?
+    /// If set, a later link that announces another group ends a replay as its target does.
+    var undividedIndex: LogIndex?
 
     private let chain: ArchiveChain
     private let directory: String
@@ -53,16 +55,20 @@ package final class Replayer {
     /// Of the log object that covers `index`. It is known once `advance` has returned.
     package var header: ObjectHeader? { replay?.header }
     package var machine: (any StateMachine)? { head == nil ? nil : replay?.store.machine }
-    package var storePath: String { StateStore.path(of: .firstWorkflows, in: directory) }
+    package var storePath: String { StateStore.path(of: chain.group, in: directory) }
 
     /// Refuses a target in a gap or in a pruned part. A store that has passed the target stays where it is.
     package func advance(to target: ReplayTarget) async throws(ArchiveError) -> ReplayStop {
         try await using { replay throws(ArchiveError) in
+            replay.undividedIndex = undividedIndex
             let stop = try await replay.advance(to: target)
             try await onLocalDisk { () throws(StorageError) in try await replay.store.storeIfWanted() }
             return stop
         }
     }
+
+    /// As `index`, also before the first `advance`. Blocks.
+    func openedIndex() throws(ArchiveError) -> LogIndex { try open().store.head?.metadata.index ?? 0 }
 
     /// Makes all that was applied durable, in the store's file itself.
     package func flush() async throws(ArchiveError) { try await read { _ throws(StorageError) in } }
@@ -104,7 +110,8 @@ package final class Replayer {
         replay = nil
         let store: ReplayStore
         do throws(StorageError) {
-            store = try ReplayStore(directory: directory, machines: machines, environment: environment, limits: limits)
+            store = try ReplayStore(
+                chain.group, directory: directory, machines: machines, environment: environment, limits: limits)
         } catch {
             throw .storage(error)
         }

@@ -85,13 +85,22 @@ package final class Verification {
     }
 
     private func checkStart() async throws(ArchiveError) {
-        guard let start, try await chain.floor(above: start.first) == nil else { return }
+        guard let start, start.last > 0, try await chain.floor(above: start.first) == nil else { return }
         if start.kind != .gap, !digests.keys.contains(where: { $0 <= start.last }) { try record(chain.lackOfImage) }
+        if digests.isEmpty, let source = start.source.map(chain.chain(ofGroup:)) {
+            // Until a split group has an image, each restore of it begins in the chain of its source.
+            let ranges = try await ArchiveSurvey(source).ranges
+            if !ranges.contains(where: { $0.first.index <= start.last && start.last <= $0.last.index }) {
+                try record(source.lackOfImage)
+            }
+        }
         // Until a successor has an image, each restore of it begins in the chain of its predecessor.
-        guard digests.isEmpty, let predecessor = start.predecessor.map(chain.chain) else { return }
-        guard let seal = try await predecessor.header(start.last), seal.kind == .seal,
-            seal.digestAfter == start.digestAfter
-        else { return try record(.missing(object: predecessor.describe(log: start.last))) }
+        guard digests.isEmpty, let predecessor = start.predecessor.map(chain.chain(of:)) else { return }
+        var seal = try await predecessor.storedCut()?.seal(of: chain.group)
+        if seal == nil { seal = try await predecessor.header(start.last) }
+        guard seal?.kind == .seal, seal?.digestAfter == start.digestAfter else {
+            return try record(.missing(object: predecessor.describe(log: start.last)))
+        }
         let earlier = Verification(predecessor, executor: executor, report: report)
         try await earlier.run()
         problems += earlier.problems

@@ -1,34 +1,97 @@
 import RaftoralBase
 import RaftoralCluster
+import RaftoralClusterClient
 import RaftoralMessages
 
 /// Ends a chain with a seal that names standbys as the new cluster. Tests/Models/fence.pml checks the rules.
+///
+/// With several groups it seals each chain, and then stores a `Cut` that names the standbys.
 package struct Promotion {
     /// Why the old cluster will not serve beside the new one. The standbys wait for an archived bound in every case.
     package enum Proof: Equatable, Sendable {
         case archivedBound
         /// The operator says so.
         case oldClusterIsDown
-        /// The old cluster has committed a stop entry at this index.
-        case stopEntry(LogIndex)
+        /// Each group of the old cluster has committed a stop entry at this index.
+        case stopEntries([GroupID: LogIndex])
     }
 
     /// The attempts at a seal that a running leader may win, before `raftoral standby promote` gives up.
     private static let sealAttemptCountMax = 200
+    /// Without `--cut`, a promotion refuses a common time of all groups that is further behind the newest archive.
+    package static let cutLagMillisecondsMax: Int64 = 30_000
 
+    /// Nil: the common time, unless that loses much. After stop entries it is always the end of each chain.
+    package var choice: Cut.Choice?
     private let chain: ArchiveChain
     private let standbys: [StandbyReport]
     private let randomSeed: UInt64
 
+    /// - Parameter chain: of group 1.
     package init(chain: ArchiveChain, standbys: [StandbyReport], environment: Environment) {
         (self.chain, self.standbys, randomSeed) = (chain, standbys, environment.randomSeed)
     }
 
-    /// Returns the chain's seal. That may be an earlier one, which names other standbys. It can be repeated after an error.
+    /// The header that names the successor of a chain with this end: its seal, or the cut. Nil: no promotion has come so far.
+    package static func outcome(of chain: ArchiveChain, endingIn end: ObjectHeader) async throws(ArchiveError)
+        -> ObjectHeader?
+    {
+        guard end.kind == .seal else { return nil }
+        return end.branches.isEmpty ? end : try await chain.storedCut()?.header
+    }
+
+    /// Returns the `outcome`. That may be an earlier one, which names other standbys. It can be repeated after an error.
     package func seal(_ proof: Proof) async throws(ArchiveError) -> ObjectHeader {
-        var last = try await chain.authenticEnd()
+        let first = try await seal(chain, after: try await chain.authenticEnd()) { last throws(ArchiveError) in
+            try draft(after: last, proof)
+        }
+        if let outcome = try await Self.outcome(of: chain, endingIn: first) { return outcome }
+        // A chain may announce further groups until it is sealed.
+        let chains = GroupChains(chain)
+        repeat {
+            for part in chains.parts where part.end?.kind != .seal {
+                let end = part.end == nil ? ObjectHeader(.entries) : try await part.chain.authenticEnd()
+                _ = try await seal(part.chain, after: end) { last throws(ArchiveError) in
+                    try check(proof, of: part.group, endingIn: last)
+                    var next = last.next(.seal)
+                    next.members.clusterID = first.members.clusterID
+                    return next
+                }
+            }
+            try await chains.refresh()
+        } while chains.parts.contains { $0.end?.kind != .seal }
+        var cut = try await draftCut(of: chains, proof)
+        cut.header.members.clusterID = first.members.clusterID
+        return try await chain.propose(cut).header
+    }
+
+    /// Throws if a promotion would be unsafe now, or of no use to the standbys. Writes nothing.
+    /// - Parameter proof: nil if all groups will be stopped first.
+    /// - Returns: the longest wait for leases, and the entries that the standbys of each group can have before the seal.
+    package func check(_ proof: Proof?) async throws(ArchiveError) -> (
+        fenceMilliseconds: UInt64, indexes: [GroupID: LogIndex]
+    ) {
+        let end = try await chain.authenticEnd()
+        _ = try draft(after: end, proof ?? .oldClusterIsDown)
+        if end.branches.isEmpty { return (end.fenceMilliseconds, [.firstWorkflows: end.last]) }
+        let chains = GroupChains(chain)
+        try await chains.refresh()
+        for part in chains.parts where part.end?.kind != .seal {
+            try check(proof ?? .oldClusterIsDown, of: part.group, endingIn: part.end)
+        }
+        let cut = try await draftCut(of: chains, proof ?? .stopEntries([:]))
+        let common = chains.commonMilliseconds() == nil ? [] : try await chains.cut(.common).positions
+        return (
+            cut.header.fenceMilliseconds, Dictionary(uniqueKeysWithValues: common.map { ($0.group, $0.point.index) })
+        )
+    }
+
+    private func seal(
+        _ chain: ArchiveChain, after end: ObjectHeader, by draft: (ObjectHeader) throws(ArchiveError) -> ObjectHeader
+    ) async throws(ArchiveError) -> ObjectHeader {
+        var last = end
         for _ in 0..<Self.sealAttemptCountMax where last.kind != .seal {
-            let seal = try draft(after: last, proof)
+            let seal = try draft(last)
             let isCreated = try await chain.create(chain.names.log(seal.first), seal) { [] }
             let found = isCreated ? seal : try await chain.read(seal.first)?.header
             if let link = try await chain.confirmed(seal.first, found) {
@@ -44,30 +107,66 @@ package struct Promotion {
         return last
     }
 
-    /// The seal that would follow `last`. Throws if it would be unsafe, or of no use to a standby. Writes nothing.
-    package func draft(after last: ObjectHeader, _ proof: Proof) throws(ArchiveError) -> ObjectHeader {
+    /// The seal of group 1. With several groups it fixes only the successor's id, and keeps the old members for the cut.
+    private func draft(after last: ObjectHeader, _ proof: Proof) throws(ArchiveError) -> ObjectHeader {
         try checkStandbys()
-        if proof == .archivedBound, last.boundMilliseconds == nil {
+        try check(proof, of: .firstWorkflows, endingIn: last)
+        // One seed may serve several promotions, and each successor needs an id of its own.
+        var random = SeededRandom(seed: randomSeed ^ last.digestAfter ^ last.last.rawValue)
+        var (seal, alone) = (last.next(.seal), last)
+        alone.members = last.members.continuing(with: [.firstWorkflows])
+        let named = last.branches.isEmpty ? standbys : standbys.filter { $0.record.group == .firstWorkflows }
+        let successor = try Self.successor(after: alone, of: named, &random)
+        if last.branches.isEmpty { seal.members = successor } else { seal.members.clusterID = successor.clusterID }
+        return seal
+    }
+
+    private func draftCut(of chains: GroupChains, _ proof: Proof) async throws(ArchiveError) -> Cut {
+        try checkStandbys()
+        var choice = choice
+        if case .stopEntries = proof { choice = .newest }
+        var cut = try await chains.cut(choice ?? .common)
+        let lag = chains.lag
+        guard choice != nil || lag.milliseconds <= Self.cutLagMillisecondsMax else {
             throw .refused(
                 """
-                Nothing proves that cluster \(chain.clusterID) has stopped, because not all its nodes have --archive-lag-max.
+                The archive of group \(lag.group) is \(lag.milliseconds / 1000) s behind that of another group.
+                  • To set all groups back to \(ArchivePoint.text(cut.header.lastMilliseconds)): --cut common.
+                  • To keep all that is archived: --cut newest. Nexus operations between groups may then be lost or run twice.
+                """)
+        }
+        var random = SeededRandom(seed: randomSeed)
+        cut.header.members = try Self.successor(after: cut.header, of: standbys, &random)
+        return cut
+    }
+
+    private func check(_ proof: Proof, of group: GroupID, endingIn last: ObjectHeader?) throws(ArchiveError) {
+        if proof == .archivedBound, last?.boundMilliseconds == nil {
+            let reason =
+                last?.last ?? 0 == 0
+                ? "the archive of its group \(group) has not begun" : "not all its nodes have --archive-lag-max"
+            throw .refused(
+                """
+                Nothing proves that cluster \(chain.clusterID) has stopped, because \(reason).
                   • If it runs, switch without loss: --from HOST:PORT of one of its nodes.
                   • If you are sure that its nodes are down and stay down: --old-cluster-is-down.
                 """)
         }
-        if case .stopEntry(let index) = proof, last.last < index {
-            let text = "the archive ends at entry \(last.last), before the stop entry \(index). Try again"
-            throw .store(ObjectStoreError(.unavailable, text))
+        guard case .stopEntries(let indexes) = proof else { return }
+        guard let index = indexes[group] else {
+            throw .store(ObjectStoreError(.unavailable, "group \(group) has not stopped yet. Try again"))
         }
-        // One seed may serve several promotions, and each successor needs an id of its own.
-        var random = SeededRandom(seed: randomSeed ^ last.digestAfter ^ last.last.rawValue)
-        var seal = last.next(.seal)
-        seal.members = try Self.successor(after: last, of: standbys, &random)
-        return seal
+        guard last?.last ?? 0 < index else { return }
+        let text = "the archive ends at entry \(last?.last ?? 0), before the stop entry \(index). Try again"
+        throw .store(ObjectStoreError(.unavailable, text))
     }
 
     private func checkStandbys() throws(ArchiveError) {
         invariant(!standbys.isEmpty, "a seal names a standby")
+        let countMax = Succession.firstVoterCountMax
+        guard Dictionary(grouping: standbys, by: \.record.group).values.allSatisfy({ $0.count <= countMax }) else {
+            throw .refused("--members names at most \(countMax) standbys of a group. Further nodes can join later")
+        }
         var addresses = Set<String>()
         for standby in standbys {
             let name = "The standby at \(standby.record.address)"
@@ -83,17 +182,35 @@ package struct Promotion {
         }
     }
 
+    private static func check(_ standbys: [StandbyReport], cover groups: [GroupID]) throws(ArchiveError) {
+        if let stray = standbys.map(\.record).first(where: { !groups.contains($0.group) }) {
+            throw .refused(
+                "The standby at \(stray.address) follows group \(stray.group), which the cluster does not have at the time "
+                    + "from which it continues. Leave it out of --members")
+        }
+        guard let group = groups.first(where: { group in !standbys.contains { $0.record.group == group } }) else {
+            return
+        }
+        throw .refused(
+            "No standby follows group \(group). Start one with 'raftoral standby --group \(group)', and name those of all "
+                + "groups in --members")
+    }
+
     static func successor(after last: ObjectHeader, of standbys: [StandbyReport], _ random: inout SeededRandom)
         throws(ArchiveError) -> MembershipState
     {
         var old = last.members
+        try check(standbys, cover: old.workflowGroups)
         old.highestNodeID = standbys.map(\.highestProposer).reduce(old.highestNodeID, max)
         (old.groupIDs, old.protocolLevel) = (
             [.membership, .firstWorkflows], max(old.protocolLevel, last.protocolLevel)
         )
         // A member without a level counts as a node that never arrived, and would be removed if its standby is late.
-        let members = standbys.map {
-            MembershipRecord(address: $0.record.address, requestID: $0.record.token, protocolLevel: old.protocolLevel)
+        let members = standbys.map(\.record).map { record in
+            var member = MembershipRecord(
+                address: record.address, requestID: record.token, protocolLevel: old.protocolLevel)
+            member.group = record.group
+            return member
         }
         guard let successor = Succession.membership(after: old, of: members, &random) else {
             throw .refused("cluster \(old.clusterID) has spent all node ids, so it can have no successor")

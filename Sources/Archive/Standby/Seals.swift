@@ -11,6 +11,7 @@ extension ObjectHeader {
         var gap = ObjectHeader(.gap)
         (gap.last, gap.lastMilliseconds, gap.digestAfter) = (last + 1, lastMilliseconds, digestAfter)
         (gap.protocolLevel, gap.members, gap.predecessor) = (protocolLevel, members, predecessor)
+        gap.branches = branches
         return gap
     }
 }

@@ -4,7 +4,7 @@ import RaftoralMessages
 import RaftoralStorage
 import RaftoralTelemetry
 
-/// Follows the archive of a cluster until a seal makes its directory that of a node. Tests/Models/fence.pml checks the rules.
+/// Follows the archive of one group until a seal makes its directory that of a node. Tests/Models/fence.pml checks the rules.
 /// Confined to the loop.
 package final class Standby {
     package enum Event {
@@ -40,6 +40,12 @@ package final class Standby {
     private let bugs: ArchiveBugs
     private var random: SeededRandom
     private var source: (chain: ArchiveChain, replayer: Replayer)?
+    /// Set while the cluster has several groups.
+    private var chains: GroupChains?
+    /// The chain had no branch after this entry.
+    private var undividedIndex: LogIndex = 0
+    /// The common time of all groups up to which the entries are applied.
+    private var reachedMilliseconds: Int64 = 0
     /// When all leases of the old cluster have ended. A restart begins the wait again.
     private var fenceEnd: Nanoseconds?
     private var flushedAt: Nanoseconds
@@ -51,13 +57,17 @@ package final class Standby {
     private var isStopped = false
 
     /// Locks the directory until `run` ends. Blocks.
-    /// - Parameter clusterID: nil: the cluster that the directory follows, or else the newest one in the store.
+    /// - Parameters:
+    ///   - clusterID: nil: the cluster that the directory follows, or else the newest one in the store.
+    ///   - group: nil: the group that the directory follows, or else group 1.
     package init(
-        directory path: String, address: HostPort, clusterID: String?, store: any ObjectStore, keys: ArchiveKeys,
+        directory path: String, address: HostPort, clusterID: String?, group: GroupID? = nil, store: any ObjectStore,
+        keys: ArchiveKeys,
         machines: StateMachines, environment: Environment, limits: Limits, bugs: ArchiveBugs = []
     ) throws(StandbyError) {
         var random = SeededRandom(seed: environment.randomSeed)
-        directory = try StandbyDirectory(path, address: address, clusterID: clusterID, disk: environment.disk, &random)
+        directory = try StandbyDirectory(
+            path, address: address, clusterID: clusterID, group: group, disk: environment.disk, &random)
         (wantedClusterID, self.store, self.keys, self.machines) = (clusterID, store, keys, machines)
         (self.environment, self.limits, self.bugs, self.random) = (environment, limits, bugs, random)
         (flushedAt, contactAt) = (environment.clock.now, environment.clock.now)
@@ -127,10 +137,56 @@ package final class Standby {
     /// Applies what the archive has now. Returns why the standby has to end, if so.
     private func follow() async throws(ArchiveError) -> StandbyError? {
         let (chain, replayer) = try await open()
-        let stop = try await replayer.advance(to: .end)
-        (report.index, appliedMilliseconds, contactAt) = (replayer.index, replayer.milliseconds, now)
+        if chains == nil {
+            replayer.undividedIndex = undividedIndex
+            switch try await advance(replayer, to: .end) {
+            case .seal(let seal): return try await pass(seal, chain, replayer)
+            case .target: chains = GroupChains(chain)
+            case .end: break
+            }
+        }
+        if let chains { return try await follow(chains, chain, replayer) }
+        try await didCatchUp(replayer)
+        return nil
+    }
+
+    /// A standby cannot undo entries, so it applies only those up to a time that the chains of all groups have passed.
+    private func follow(_ chains: GroupChains, _ chain: ArchiveChain, _ replayer: Replayer) async throws(ArchiveError)
+        -> StandbyError?
+    {
+        replayer.undividedIndex = nil
+        try await chains.refresh()
+        contactAt = now
+        guard let first = chains.parts.first?.end else { throw chains.first.lack(of: 1) }
+        if first.branches.isEmpty, chain.group == .firstWorkflows {
+            (self.chains, undividedIndex) = (nil, first.last)
+            return try await follow()
+        }
+        if first.kind == .seal {
+            if first.branches.isEmpty { return .notNamed(address: report.record.address, successor: first.members) }
+            if let cut = try await chain.storedCut() { return try await pass(cut, chain, replayer) }
+        }
+        guard chains.parts.contains(where: { $0.group == chain.group }) else { throw chain.lack(of: 1) }
+        guard let time = chains.commonMilliseconds(),
+            chains.parts(at: time).contains(where: { $0.group == chain.group })
+        else { return nil }
+        if replayer.milliseconds <= time, time != reachedMilliseconds || report.problem != nil {
+            _ = try await advance(replayer, to: .time(time))
+            reachedMilliseconds = time
+        }
+        try await didCatchUp(replayer)
+        return nil
+    }
+
+    private func advance(_ replayer: Replayer, to target: ReplayTarget) async throws(ArchiveError) -> ReplayStop {
+        let stop = try await replayer.advance(to: target)
+        (report.index, contactAt) = (replayer.index, now)
+        if replayer.header != nil { appliedMilliseconds = replayer.milliseconds }
         report.highestProposer = (replayer.machine as? any ReplayedMachine)?.proposers.max() ?? .none
-        if case .seal(let seal) = stop { return try await pass(seal, chain, replayer) }
+        return stop
+    }
+
+    private func didCatchUp(_ replayer: Replayer) async throws(ArchiveError) {
         // After a failure, only a write shows that the disk has room again.
         if report.problem != nil || now - flushedAt >= .milliseconds(Self.standbyFlushMilliseconds) {
             try await replayer.flush()
@@ -138,7 +194,6 @@ package final class Standby {
         }
         if report.phase != .following || report.problem != nil { onEvent(.caughtUp(report.index)) }
         (report.phase, report.imageByteCount) = (.following, 0)
-        return nil
     }
 
     private func open() async throws(ArchiveError) -> (chain: ArchiveChain, replayer: Replayer) {
@@ -148,7 +203,9 @@ package final class Standby {
         try await inStore { () throws(ObjectStoreError) in try await StoreProbe.run(store, id: random.next()) }
         guard !isStopped else { throw .storage(.closed) }
         if id != directory.record.clusterID { try record { $0.clusterID = id } }
-        let chain = ArchiveChain(store, clusterID: id, keys: keys, work: environment.work, bugs: bugs)
+        let chain = ArchiveChain(
+            store, clusterID: id, group: directory.record.group, keys: keys, work: environment.work, bugs: bugs)
+        if chain.group != .firstWorkflows { chains = GroupChains(chain) }
         chain.didAccept = didAccept
         let replayer = Replayer(
             chain: chain, directory: directory.data.statePath, machines: machines, environment: environment,
@@ -165,7 +222,8 @@ package final class Standby {
             throw .store(ObjectStoreError(.unavailable, text))
         }
         let chain = try await ArchiveChain.choose(wantedClusterID, in: store, keys: keys, work: environment.work)
-        _ = try await chain.authenticEnd()
+        // The newest image may be after the common time of several groups.
+        chains = try await chain.authenticEnd().branches.isEmpty ? nil : GroupChains(chain)
         return chain.clusterID
     }
 
@@ -181,6 +239,26 @@ package final class Standby {
     }
 
     // MARK: - The seal
+
+    private func pass(_ cut: Cut, _ chain: ArchiveChain, _ replayer: Replayer) async throws(ArchiveError)
+        -> StandbyError?
+    {
+        guard let seal = cut.seal(of: chain.group), directory.record.member(of: seal.members) != nil else {
+            return .notNamed(address: directory.record.address, successor: cut.header.members)
+        }
+        if try replayer.openedIndex() > seal.last {
+            // The standby has taken an image, or the entries of one millisecond, before it knew of a second group.
+            await replayer.close()
+            do throws(DiskError) { try Replayer.removeFiles(in: directory.data.statePath, environment.disk) } catch {
+                throw ArchiveError(error)
+            }
+        }
+        _ = try await advance(replayer, to: .index(seal.last))
+        guard replayer.index == seal.last, replayer.head?.digest == seal.digestAfter else {
+            throw .foreign(object: chain.codec.describe(chain.names.cut), reason: "the log does not lead to it")
+        }
+        return try await pass(seal, chain, replayer)
+    }
 
     /// Waits for the fence, begins the successor's chain, and records both.
     private func pass(_ confirmed: ObjectHeader, _ chain: ArchiveChain, _ replayer: Replayer)

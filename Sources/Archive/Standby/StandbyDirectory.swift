@@ -9,20 +9,23 @@ final class StandbyDirectory {
     private(set) var record: StandbyRecord
     private let file: StandbyFile
 
-    init(_ path: String, address: HostPort, clusterID: String?, disk: any Disk, _ random: inout SeededRandom)
+    init(
+        _ path: String, address: HostPort, clusterID: String?, group: GroupID?, disk: any Disk,
+        _ random: inout SeededRandom
+    )
         throws(StandbyError)
     {
         do { data = try DataDirectory.openForStandby(path, disk: disk) } catch { throw .refused("\(error)") }
         file = StandbyFile(directory: path, disk: disk)
         let token = "standby-\(String(random.next(), radix: 36))\(String(random.next(), radix: 36))"
         record = StandbyRecord(token: token, address: address.description)
-        do { try claim(for: clusterID, disk) } catch {
+        do { try claim(for: clusterID, group, disk) } catch {
             data.close()
             throw error
         }
     }
 
-    private func claim(for clusterID: String?, _ disk: any Disk) throws(StandbyError) {
+    private func claim(for clusterID: String?, _ group: GroupID?, _ disk: any Disk) throws(StandbyError) {
         let found = try StandbyRecord.load(from: file)
         let isPromoted = data.identity != nil && found?.seal != nil
         // A standby has no log. One without an identity is that of a node which has lost this file.
@@ -36,6 +39,14 @@ final class StandbyDirectory {
             throw .refused(
                 "\(data.path) follows cluster \(next.clusterID), not \(clusterID). Give an empty --data-dir for another cluster"
             )
+        }
+        if let group, !isPromoted, next.group != group {
+            guard (try? disk.list(data.statePath))?.first == nil else {
+                throw .refused(
+                    "\(data.path) follows group \(next.group), not \(group). Give an empty --data-dir for another group"
+                )
+            }
+            next.group = group
         }
         if next.seal == nil { next.address = record.address }
         record = next

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralStorage
 
@@ -11,6 +12,7 @@ package struct StandbyRecord: Equatable, Sendable {
     package var address: String
     /// The cluster that the standby follows; empty until it has found one.
     package var clusterID = ""
+    package var group = GroupID.firstWorkflows
     /// Set when the fence has passed and the successor's chain has begun. From then on the store may be beyond the seal.
     package var seal: ObjectHeader?
 
@@ -31,16 +33,18 @@ package struct StandbyRecord: Equatable, Sendable {
     }
 
     package func member(of successor: MembershipState) -> MembershipRecord? {
-        successor.members.first { $0.requestID == token && $0.address == address }
+        successor.members.first { $0.requestID == token && $0.address == address && $0.group == group }
     }
 
     var isWellFormed: Bool {
-        token.utf8.allSatisfy { (0x20..<0x7F).contains($0) } && HostPort(address) != nil
+        token.utf8.allSatisfy { (0x20..<0x7F).contains($0) } && HostPort(address) != nil && group != .membership
+            && group < .spare
             && (clusterID.isEmpty || ObjectNames.isClusterID(clusterID))
     }
 
     func write(to writer: inout ByteWriter) {
         for text in [token, address, clusterID] { writer.append(text: text) }
+        writer.append(varint: group.rawValue)
         writer.append(varint: seal == nil ? 0 : 1)
         seal?.write(to: &writer)
     }
@@ -48,6 +52,7 @@ package struct StandbyRecord: Equatable, Sendable {
     static func read(from reader: inout ByteReader) throws(MalformedBytes) -> StandbyRecord {
         var record = StandbyRecord(token: try reader.printableText(), address: try reader.text())
         record.clusterID = try reader.text()
+        record.group = try reader.group()
         guard record.isWellFormed else { throw reader.expected("an address and the id of a cluster") }
         if try reader.number(below: 2) == 1 { record.seal = try ObjectHeader(from: &reader) }
         return record

@@ -29,12 +29,13 @@ package struct StandbyReport: Equatable, Sendable {
         return DescribeStandbyResponse(
             token: record.token, address: record.address, clusterID: record.clusterID, seal: seal.bytes, phase: phase,
             appliedIndex: index, imageByteCount: imageByteCount, problem: problem ?? "", willServe: willServe,
-            highestProposerNodeID: highestProposer, keyIDs: keyIDs)
+            highestProposerNodeID: highestProposer, keyIDs: keyIDs, groupID: record.group)
     }
 
     /// The result is nil for a message that no standby of this release sends.
     package init?(_ message: DescribeStandbyResponse) {
-        record = StandbyRecord(token: message.token, address: message.address, clusterID: message.clusterID)
+        record = StandbyRecord(
+            token: message.token, address: message.address, clusterID: message.clusterID, group: message.groupID)
         (phase, index, imageByteCount) = (message.phase, message.appliedIndex, message.imageByteCount)
         (willServe, highestProposer, keyIDs) = (message.willServe, message.highestProposerNodeID, message.keyIDs)
         problem = message.problem.isEmpty ? nil : message.problem

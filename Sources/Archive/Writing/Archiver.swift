@@ -20,14 +20,17 @@ package final class Archiver: GroupService {
     private let pruneJob: Job
     private let configuration: ArchiveConfiguration
 
-    /// Precondition: the node's configuration has an archive.
+    /// Precondition: the node's configuration has an archive. A spare node has nothing to archive, and gets nil.
     /// - Parameter isProbed: `StoreProbe` has accepted the store. Otherwise it runs before the first upload.
     @discardableResult
     package static func start(
         in cluster: Cluster, store: any ObjectStore, keys: ArchiveKeys, isProbed: Bool = true, bugs: ArchiveBugs = []
-    ) -> Archiver {
+    ) -> Archiver? {
+        guard cluster.group.id != .spare else { return nil }
         let node = cluster.node
-        let chain = ArchiveChain(store, clusterID: node.clusterID, keys: keys, work: node.environment.work, bugs: bugs)
+        let chain = ArchiveChain(
+            store, clusterID: node.clusterID, group: cluster.group.id, keys: keys, work: node.environment.work,
+            bugs: bugs)
         let archiver = Archiver(cluster, chain)
         archiver.log.isProbed = isProbed
         node.problems.add("archive") { [weak archiver] in archiver?.problems ?? [] }
@@ -66,7 +69,7 @@ package final class Archiver: GroupService {
         }
         node.archive.failure = logJob.failure
         handover.lead(uploads: logJob)
-        if node.phase == .draining { logJob.hurry() }
+        if node.phase == .draining || log.isAwaitedBySplit { logJob.hurry() }
         if log.hasWork { logJob.runIfDue { [log] () throws(ArchiveError) in try await log.extendChain() } }
         if log.successor != nil { return images.abandon() }
         guard log.knowsEnd, node.phase == .running else { return }
@@ -81,7 +84,13 @@ package final class Archiver: GroupService {
 
     private func prune(keeping milliseconds: UInt64) async throws(ArchiveError) {
         let pruner = Pruner(chain) { [self] _ in node.phase == .running && group.isLeader && log.successor == nil }
-        let outcome = try await pruner.prune(before: (log.end?.lastMilliseconds ?? 0) - Int64(clamping: milliseconds))
+        var oldest = (log.end?.lastMilliseconds ?? 0) - Int64(clamping: milliseconds)
+        if group.id != .firstWorkflows || log.end?.branches.isEmpty == false {
+            let chains = GroupChains(chain)
+            try await chains.refresh()
+            oldest = try await chains.pruningMilliseconds(of: group.id, keepingFrom: oldest)
+        }
+        let outcome = try await pruner.prune(before: oldest)
         if outcome.deletedCount > 0 { node.log(.info, "pruned the archive", ["objects": "\(outcome.deletedCount)"]) }
     }
 
@@ -93,7 +102,7 @@ package final class Archiver: GroupService {
         var problems = [logJob, imageJob, pruneJob].compactMap(\.failure) + log.notices
         let age = node.archive.ageMilliseconds
         if group.isLeader, age > Self.archiveWarningMilliseconds {
-            let cause = log.lackingIndex == nil ? "Check the bucket and the way to it" : "It waits for an image"
+            let cause = log.awaited.map { "It waits for \($0)" } ?? "Check the bucket and the way to it"
             problems.insert(
                 "the archive is \(age / 1000) s behind, so a disaster would lose that time. \(cause)", at: 0)
         }

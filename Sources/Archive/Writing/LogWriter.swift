@@ -1,5 +1,7 @@
 import RaftoralBase
 import RaftoralCluster
+import RaftoralClusterClient
+import RaftoralMessages
 import RaftoralRaft
 
 /// Extends the chain with committed entries, or with a gap where no voter has them. A former leader may still be doing the same.
@@ -10,6 +12,10 @@ final class LogWriter {
     private static let gapNoticeTime = Nanoseconds.seconds(3_600)
     /// A leader that has added nothing to the archive for so long looks for its end again.
     private static let endTrustTime = Nanoseconds.seconds(300)
+    /// After a split, the leader of the new group uploads without a pause for so long, because its nodes wait for their leases.
+    private static let firstLeaseTime = Nanoseconds.seconds(3)
+    /// A leader whose state names a group that its copy of group 0 lacks holds its uploads back for so long.
+    private static let unknownGroupPatience = Nanoseconds.seconds(60)
 
     var isProbed = true
     var boundMilliseconds: () -> UInt64? = { nil }
@@ -36,6 +42,8 @@ final class LogWriter {
     private var lackingSince: Nanoseconds?
     private var gapAt: Nanoseconds?
     private var hasLostObjects = false
+    private var awaitedParent: GroupID?
+    private var unknownGroupSince: Nanoseconds?
 
     init(_ chain: ArchiveChain, _ source: ArchiveSource, _ group: any Group, _ images: ImageWriter, pace: ArchivePace) {
         (self.chain, self.source, self.group, self.images, self.pace) = (chain, source, group, images, pace)
@@ -47,6 +55,19 @@ final class LogWriter {
     var hasWork: Bool { !knowsEnd || successor != nil || end?.last != group.appliedIndex }
     /// The cluster that has sealed the chain.
     var successor: String? { end?.kind == .seal ? end?.members.clusterID : nil }
+
+    /// What the chain needs besides the store.
+    var awaited: String? {
+        if lackingIndex != nil { return "an image" }
+        return end == nil ? awaitedParent.map { "the archive of group \($0)" } : nil
+    }
+
+    /// The new group of a split gets no lease before the next upload.
+    var isAwaitedBySplit: Bool {
+        guard let split = source.machine.split, split.phase != .aborted else { return false }
+        guard split.plan == group.id else { return lackingIndex == nil && node.archive.index < split.index }
+        return node.clock.now < group.leadingSince + Self.firstLeaseTime
+    }
 
     var notices: [String] {
         let isRecent = gapAt.map { node.clock.now < $0 + Self.gapNoticeTime } ?? false
@@ -93,7 +114,8 @@ final class LogWriter {
     private func deletedSeal() async throws(ArchiveError) -> ObjectHeader? {
         do {
             for id in try await ArchiveChain.clusterIDs(in: chain.store) {
-                if let first = try await chain.chain(of: id).header(1), first.predecessor == chain.clusterID {
+                let other = chain.chain(of: id).chain(ofGroup: .firstWorkflows)
+                if let first = try await other.header(1), first.predecessor == chain.clusterID {
                     return first.next(.seal)
                 }
             }
@@ -131,9 +153,10 @@ final class LogWriter {
     private func nextObject() async throws(ArchiveError) -> LogObject? {
         // A group with a damaged store skips entries, and does not know the bounds that they state.
         guard !source.isDamaged else { return nil }
+        if end == nil, group.id != .firstWorkflows { return try await opening() }
         guard let end, let entries = await source.entries(from: end.last + 1, byteCountMax: pace.logObjectByteCountMax)
         else { return mayWrite ? gap() : nil }
-        guard !entries.isEmpty, !source.isDamaged else { return nil }
+        guard !entries.isEmpty, !source.isDamaged, knowsAllGroups() else { return nil }
         let (applied, digest, header) = (
             group.appliedIndex, source.appliedDigest, describingCluster(end.next(.entries))
         )
@@ -166,8 +189,33 @@ final class LogWriter {
         return reached.digestAfter
     }
 
+    /// A chain that has begun shows that its split is committed.
+    private func opening() async throws(ArchiveError) -> LogObject? {
+        let split = source.machine.split.flatMap { $0.plan == group.id ? $0 : nil }
+        guard split?.phase ?? .committed == .committed, let parent = group.membership.record(of: group.id)?.parent
+        else { return nil }
+        awaitedParent = parent
+        switch try await ChainOpening.of(group.id, parent: chain.chain(ofGroup: parent), splitIndex: split?.index) {
+        case .awaitsParent: break
+        case .sealed(let seal): end = seal
+        case .continuing(let gap): return LogObject(describingCluster(gap))
+        case .needsImage: return mayWrite ? gap() : nil
+        }
+        return nil
+    }
+
+    /// A link must announce the groups that its entries depend on, and a new leader may lag behind in group 0. The wait has an end,
+    /// because a recovery of group 0 may have lost the group for good.
+    private func knowsAllGroups() -> Bool {
+        let machine = source.machine
+        let highest = max((machine as? any ReplayedMachine)?.highestGroup ?? 0, machine.split?.plan ?? 0)
+        let known = max(group.membership.groups.last?.groupID ?? group.id, end?.members.groups.last?.groupID ?? 0)
+        unknownGroupSince = highest <= known ? nil : unknownGroupSince ?? node.clock.now
+        return unknownGroupSince.map { node.clock.now >= $0 + Self.unknownGroupPatience } ?? true
+    }
+
     private func gap() -> LogObject? {
-        var header = describingCluster(end?.next(.gap) ?? ObjectHeader(.gap))
+        var header = end?.next(.gap) ?? ObjectHeader(.gap)
         let since = lackingSince ?? node.clock.now
         lackingSince = since
         // The answers to heartbeats say which entries the others have.
@@ -187,14 +235,16 @@ final class LogWriter {
         }
         (header.last, header.digestAfter, header.image) = (manifest.last, manifest.digestAfter, manifest.image)
         header.lastMilliseconds = max(header.lastMilliseconds, manifest.lastMilliseconds)
-        return LogObject(header)
+        return knowsAllGroups() ? LogObject(describingCluster(header)) : nil
     }
 
     /// The state here is at or after the object's last entry, so the bound covers every lease that the object can grant.
     private func describingCluster(_ header: ObjectHeader) -> ObjectHeader {
         var next = header
         (next.members, next.boundMilliseconds) = (source.members, boundMilliseconds())
-        next.members.highestNodeID = max(next.members.highestNodeID, header.members.highestNodeID)
+        next.members.learn(from: header.members)
+        let since = header.first == 1 ? header.lastMilliseconds : header.firstMilliseconds + 1
+        next.announceBranches(of: group.id, split: source.machine.split, since: since)
         next.protocolLevel = max(header.protocolLevel, group.protocolLevel)
         return next
     }

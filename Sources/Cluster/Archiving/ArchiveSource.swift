@@ -32,14 +32,18 @@ package final class ArchiveSource {
     private var unreadableIndex: LogIndex = 0
 
     init?(_ group: LocalGroup, peers: PeerTable, durableLog: DurableLog, stores: GroupStores) {
-        guard let location = group.node.configuration.archive?.location else { return nil }
+        guard group.id != .spare, let location = group.node.configuration.archive?.location else { return nil }
         (self.group, node, self.peers, self.durableLog, self.stores) = (
             group.raft, group.node, peers, durableLog, stores
         )
-        locationChecksum = StateFiles.checksumOf(Array(location.split(separator: "/").joined(separator: "/").utf8))
+        // Both sides of a split use the same indexes, and a late heartbeat of the other side must give no lease.
+        let folder = location.split(separator: "/").joined(separator: "/")
+        locationChecksum =
+            StateFiles.checksumOf(Array(folder.utf8)) &+ UInt32(truncatingIfNeeded: group.id.rawValue - 1)
     }
 
     package var lastIndex: LogIndex { group.core.lastIndex }
+    package var machine: any StateMachine { group.machine }
     package var isDamaged: Bool { group.damage != nil }
     package var appliedDigest: UInt64 { group.appliedDigest }
     package var storeByteCount: UInt64 { stores.disk.reserve.storeByteCount }
@@ -48,6 +52,8 @@ package final class ArchiveSource {
     package var members: MembershipState {
         var members = peers.membership.state
         members.highestNodeID = max(members.highestNodeID, group.members.last ?? .none)
+        // Headers are not encrypted, and the leaders of a successor publish their namespaces again.
+        members.claims = []
         return members
     }
 

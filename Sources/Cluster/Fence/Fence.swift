@@ -28,9 +28,11 @@ package final class Fence: Lease {
     init(node: NodeContext, group: RaftGroup, membership: MembershipMachine) {
         (self.node, self.group, self.membership) = (node, group, membership)
         attempts = AttemptGate(node)
-        renewals = LeaseRenewals(boundMilliseconds: node.configuration.archive?.lagMillisecondsMax)
+        // A spare node only forwards calls, and the node that answers them checks its own lease.
+        let archive = group.id == .spare ? nil : node.configuration.archive
+        renewals = LeaseRenewals(boundMilliseconds: archive?.lagMillisecondsMax)
         startedAt = node.clock.now
-        hasArchive = node.configuration.archive != nil
+        hasArchive = archive != nil
         follow()
     }
 

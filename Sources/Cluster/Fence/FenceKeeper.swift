@@ -1,9 +1,13 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralRouter
 
 /// Proposes the entries of the fence. It compares states with each tick, so an entry that was lost is proposed again.
 final class FenceKeeper {
+    /// With several groups, an idle leader adds an entry this often, because a restore ends at a time that all groups have passed.
+    private static let idleGroupEntryInterval = Nanoseconds.seconds(1)
+
     private let fence: Fence
     private let group: LocalGroup
     private let node: NodeContext
@@ -31,7 +35,8 @@ final class FenceKeeper {
     /// A renewal does not wait for the one before it, which may be lost and is repeated only after seconds.
     private func renew() {
         let (now, bound, bugs) = (node.clock.continuousNow, fence.renewals.boundMilliseconds, group.raft.injectedBugs)
-        let interval = bugs.contains(.renewsLate) ? .milliseconds(bound ?? 8_000) / 4 * 5 : fence.renewals.interval
+        var interval = bugs.contains(.renewsLate) ? .milliseconds(bound ?? 8_000) / 4 * 5 : fence.renewals.interval
+        if group.isLeader, group.membership.hasSeveralGroups { interval = min(interval, Self.idleGroupEntryInterval) }
         // The next tick would be too late.
         if let renewedAt, now + .milliseconds(node.limits.raft.tickMilliseconds) < renewedAt + interval { return }
         if bugs.contains(.renewsOnlyWithLease), fence.renewals.end > 0, !fence.mayServe { return }
@@ -86,7 +91,15 @@ final class FenceKeeper {
     // MARK: - A planned switch
 
     func register(on router: Router) {
-        router.serve { [self] (call, request: StopClusterRequest) in stop(call, request) }
+        router.serve { [self, unowned router] (call, request: StopClusterRequest) in
+            let wanted = max(request.groupID, .firstWorkflows)
+            guard wanted != group.id, request.clusterID == node.clusterID else { return stop(call, request) }
+            guard group.membership.workflowGroups.contains(wanted) else {
+                return call.fail(.failedPrecondition, "the cluster has no group \(wanted): see 'raftoral group list'")
+            }
+            let timeout = Nanoseconds.milliseconds(node.limits.node.proposalTimeoutMilliseconds)
+            router.call(request, in: wanted, timeout: timeout) { call.complete($0) }
+        }
     }
 
     private func stop(_ call: any ServiceCall, _ request: StopClusterRequest) {
@@ -103,6 +116,15 @@ final class FenceKeeper {
             return call.fail(
                 .failedPrecondition,
                 "node \(node.id) has no archive, so no standby could continue: start all nodes with --archive first")
+        }
+        // A stopped group would never record the outcome.
+        if let plan = group.membership.plan(from: group.id) {
+            return call.fail(
+                .failedPrecondition,
+                "group \(group.id) is being split: wait for that, or run 'raftoral group abort \(plan.groupID)'")
+        }
+        if request.onlyChecks {
+            return call.respond(StopClusterResponse(index: group.appliedIndex, clusterID: node.clusterID))
         }
         // The limits of proposals do not hold for the fence's entries, so callers share one.
         guard !isProposing else {

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralRaft
 import RaftoralStorage
@@ -24,13 +25,27 @@ package enum Succession {
             removedNodeIDs: spent, protocolLevel: old.protocolLevel)
     }
 
+    /// The voters with which a group of a promoted cluster begins. All standbys must agree on it, so it is no setting.
+    package static let firstVoterCountMax = 5
+
+    /// Group 0 takes its voters from the workflow groups in turn.
+    private static func configuration(of group: GroupID, _ members: MembershipState) -> ConfState {
+        let teams = (group == .membership ? members.workflowGroups : [group]).map { members.members(of: $0) }
+        let nodes = members.members.indices.flatMap { place in teams.compactMap { $0.dropFirst(place).first?.nodeID } }
+        var configuration = ConfState(voters: Array(nodes.prefix(firstVoterCountMax)).ordered())
+        configuration.learners = Array(nodes.dropFirst(firstVoterCountMax)).ordered()
+        return configuration
+    }
+
     /// Takes the step in `machine`, which is at `head`. The batch takes it in the machine's store, and touches no run.
-    package static func batch(of machine: any StateMachine, after head: StateHead, members: MembershipState)
+    package static func batch(
+        of machine: any StateMachine, in group: GroupID, after head: StateHead, members: MembershipState
+    )
         -> StateBatch
     {
         let metadata = SnapshotMetadata(
             index: head.metadata.index + 1, term: head.metadata.term + 1,
-            confState: ConfState(voters: members.members.map(\.nodeID)))
+            confState: configuration(of: group, members))
         machine.didRewind(to: metadata.index)
         return machine.firstBatch(StateHead(metadata: metadata, digest: head.digest))
     }
@@ -42,7 +57,7 @@ package enum Succession {
         machines: StateMachines, environment: Environment, limits: Limits
     ) throws(NodeError) -> NodeIdentity {
         invariant(directory.identity == nil, "the data of a node is never converted")
-        for group in [GroupID.firstWorkflows, .membership] {
+        for group in [member.group, .membership] {
             let store = try onStorage { () throws(StorageError) in
                 try StateStore(
                     group, directory: directory.statePath, schema: machines.schema, disk: environment.disk,
@@ -52,7 +67,7 @@ package enum Succession {
             let first: StateBatch
             if group == .membership {
                 let empty = StateHead(metadata: SnapshotMetadata(index: 0, term: 0, confState: ConfState()), digest: 0)
-                first = batch(of: MembershipMachine(members), after: empty, members: members)
+                first = batch(of: MembershipMachine(members), in: group, after: empty, members: members)
             } else {
                 let stored = try onStorage(store.load)
                 if let found = stored?.head.metadata, found.index == last + 1,
@@ -65,7 +80,7 @@ package enum Succession {
                 }
                 let machine = machines.make(group)
                 try machine.restore(stored, of: group)
-                first = batch(of: machine, after: stored.head, members: members)
+                first = batch(of: machine, in: group, after: stored.head, members: members)
             }
             try onStorage { () throws(StorageError) in try store.begin(with: first) }
         }
@@ -79,6 +94,6 @@ extension NodeIdentity {
     init(_ member: MembershipRecord, of members: MembershipState) {
         self.init(
             clusterID: members.clusterID, nodeID: member.nodeID, incarnation: 0, advertisedAddress: member.address,
-            groups: members.groupIDs.ordered())
+            groups: member.groupIDs)
     }
 }

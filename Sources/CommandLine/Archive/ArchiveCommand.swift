@@ -5,6 +5,8 @@ import RaftoralClientCommands
 import RaftoralCluster
 import RaftoralReactor
 
+extension Cut.Choice: RaftoralClientCommands.Choice {}
+
 struct ArchiveCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "archive", abstract: "Show and check an archive, and make a backup of any time in it.",
@@ -14,7 +16,20 @@ struct ArchiveCommand: ParsableCommand {
     struct Options: ParsableArguments {
         @OptionGroup var location: ArchiveLocation
         @Option(name: .shortAndLong, help: "The output format.") var output: OutputFormat = .table
+        @Option(help: ArgumentHelp("Only this workflow group. Default: all groups.", valueName: "id"))
+        var onlyGroup: UInt64?
         @OptionGroup var file: ConfigOption
+
+        /// The chains that the command is for, of the cluster whose first chain is given.
+        func chains(beside first: ArchiveChain) async throws(ArchiveError) -> [ArchiveChain] {
+            let groups = try await first.listedGroups()
+            guard let onlyGroup else { return groups.map(first.chain(ofGroup:)) }
+            guard groups.contains(GroupID(onlyGroup)) else {
+                let ids = groups.map(\.description).joined(separator: ", ")
+                throw .refused("the archive of cluster \(first.clusterID) has no group \(onlyGroup). It has \(ids)")
+            }
+            return [first.chain(ofGroup: GroupID(onlyGroup))]
+        }
 
         /// Runs `body` on a loop of its own, and prints why it has failed.
         func run(_ body: @escaping (ArchiveChain, EventLoop) async throws(ArchiveError) -> Void) throws {

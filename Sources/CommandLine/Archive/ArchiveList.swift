@@ -2,6 +2,7 @@ import ArgumentParser
 import RaftoralArchive
 import RaftoralBase
 import RaftoralClientCommands
+import RaftoralReactor
 
 extension ArchiveCommand {
     struct List: ParsableCommand {
@@ -32,28 +33,79 @@ extension ArchiveCommand {
             /// What an extract of the newest state reads.
             var imageByteCount, entryCount: UInt64?
             var readSeconds: Int64?
+            var group: UInt64?
+        }
+
+        private struct GroupsView: Encodable {
+            struct Times: Encodable { let from, to: String }
+
+            var clusterID: String
+            /// The times that all groups can restore.
+            var ranges: [Times] = []
+            var groups: [View] = []
+            /// The groups whose archives have not begun.
+            var lackingGroups: [UInt64] = []
         }
 
         func run() throws {
             try options.run { chain, loop throws(ArchiveError) in
-                let survey = try await ArchiveSurvey(chain)
-                let effort = try await RestoreEffort(chain, survey, clock: loop.clock, executor: loop)
-                let view = View(
-                    clusterID: chain.clusterID, ranges: survey.ranges.map { Span($0.first, $0.last) },
-                    gaps: survey.gaps.filter { $0.first > 1 }.map { Span($0.beforeGap, $0.end) },
-                    images: survey.images.map { PointView($0.point) }, newest: PointView(survey.end.end),
-                    predecessorID: survey.gaps.first?.predecessor,
-                    successorID: survey.end.kind == .seal ? survey.end.members.clusterID : nil,
-                    imageByteCount: effort?.imageByteCount, entryCount: effort?.entryCount,
-                    readSeconds: effort?.readSeconds)
+                let own = try await options.chains(beside: chain)[0]
+                let survey = try await ArchiveSurvey(own)
+                if options.onlyGroup == nil, !survey.end.branches.isEmpty {
+                    return try await list(GroupChains(chain), on: loop)
+                }
+                var view = try await describe(own, survey, on: loop)
+                view.group = options.onlyGroup
                 if options.output == .json { Console.json(view) } else { show(view) }
                 guard view.ranges.isEmpty else { return }
                 throw .refused("nothing can be restored. 'raftoral archive verify' names the missing image")
             }
         }
 
+        private func list(_ chains: GroupChains, on loop: EventLoop) async throws(ArchiveError) {
+            try await chains.refresh()
+            var (all, oldest) = (GroupsView(clusterID: chains.first.clusterID), [GroupID: Int64]())
+            all.lackingGroups = chains.parts.filter { $0.end == nil }.map(\.group.rawValue)
+            for part in chains.parts where part.end != nil {
+                let survey = try await ArchiveSurvey(part.chain)
+                var view = try await describe(part.chain, survey, on: loop)
+                (view.group, oldest[part.group]) = (part.group.rawValue, survey.ranges.first?.first.milliseconds)
+                all.groups.append(view)
+            }
+            all.ranges = chains.commonSpans(from: oldest).map {
+                GroupsView.Times(from: ArchivePoint.text($0.lowerBound), to: ArchivePoint.text($0.upperBound))
+            }
+            if options.output == .json { Console.json(all) } else { show(all) }
+            guard all.ranges.isEmpty else { return }
+            throw .refused("the groups have no common time. 'raftoral archive verify' names what is missing")
+        }
+
+        private func describe(_ chain: ArchiveChain, _ survey: ArchiveSurvey, on loop: EventLoop)
+            async throws(ArchiveError) -> View
+        {
+            let effort = try await RestoreEffort(chain, survey, clock: loop.clock, executor: loop)
+            return View(
+                clusterID: chain.clusterID, ranges: survey.ranges.map { Span($0.first, $0.last) },
+                gaps: survey.gaps.filter { $0.first > 1 }.map { Span($0.beforeGap, $0.end) },
+                images: survey.images.map { PointView($0.point) }, newest: PointView(survey.end.end),
+                predecessorID: survey.gaps.first?.predecessor,
+                successorID: survey.end.kind == .seal ? survey.end.members.clusterID : nil,
+                imageByteCount: effort?.imageByteCount, entryCount: effort?.entryCount,
+                readSeconds: effort?.readSeconds)
+        }
+
+        private func show(_ all: GroupsView) {
+            for view in all.groups {
+                show(view)
+                Console.out("")
+            }
+            Console.out("All groups together")
+            Console.table(["", "FROM", "TO"], all.ranges.map { ["restorable", $0.from, $0.to] })
+            for group in all.lackingGroups { Console.out("The archive of group \(group) has not begun.") }
+        }
+
         private func show(_ view: View) {
-            Console.out("Cluster \(view.clusterID)")
+            Console.out("Cluster \(view.clusterID)" + (view.group.map { ", group \($0)" } ?? ""))
             let spans = view.ranges.map { $0.row("restorable") } + view.gaps.map { $0.row("gap") }
             Console.table(
                 ["", "FROM", "TO", "ENTRIES"], spans + view.images.map { ["image", $0.time, "", "\($0.index)"] })

@@ -27,13 +27,17 @@ extension ArchiveCommand {
                 let first = since?.milliseconds(by: loop.clock) ?? .min
                 let last = until?.milliseconds(by: loop.clock) ?? .max
                 guard first <= last else { throw .refused("--since is after --until. Exchange them") }
-                let (printer, progress) = (RowPrinter(options.output), ArchiveProgress(clock: loop.clock))
+                let (chains, progress) = (try await options.chains(beside: chain), ArchiveProgress(clock: loop.clock))
+                let printer = RowPrinter(options.output)
                 defer { printer.finish() }
-                try await LogScan(chain, executor: loop).run(during: first...last) { item in
-                    show(item, by: printer)
-                } shouldContinue: { point in
-                    if destructive { progress.reach(point) }
-                    return printer.hasReader
+                for own in chains where printer.hasReader {
+                    if chains.count > 1 { printer.begin(own.group) }
+                    try await LogScan(own, executor: loop).run(during: first...last) { item in
+                        show(item, by: printer)
+                    } shouldContinue: { point in
+                        if destructive { progress.reach(point) }
+                        return printer.hasReader
+                    }
                 }
             }
         }
@@ -61,6 +65,7 @@ private final class RowPrinter {
         var namespace: String
         var target: String
         var destructive: Bool
+        var group: UInt64?
     }
 
     private static let widths = [10, 24, 24, 16, 0]
@@ -69,6 +74,7 @@ private final class RowPrinter {
     private let encoder = JSONEncoder()
     /// The last element of the array has no comma, so each waits for the next.
     private var element: String?
+    private var group: GroupID?
 
     init(_ format: OutputFormat) {
         self.format = format
@@ -82,10 +88,17 @@ private final class RowPrinter {
         return poll(&output, 1, 0) <= 0
     }
 
+    /// The next rows are of this one of several groups.
+    func begin(_ group: GroupID) {
+        self.group = group
+        if format == .table { Console.out("Group \(group)") }
+    }
+
     func print(_ command: CommandSummary, at point: ArchivePoint) {
         let row = Row(
             index: point.index.rawValue, time: ArchivePoint.text(point.milliseconds), command: command.name,
-            namespace: command.namespace, target: command.target, destructive: command.isDestructive)
+            namespace: command.namespace, target: command.target, destructive: command.isDestructive,
+            group: group?.rawValue)
         guard format == .json else { return print(["\(row.index)", row.time, row.command, row.namespace, row.target]) }
         guard let text = try? encoder.encode(row) else { invariantBroken("texts and integers have a JSON form") }
         if let element { Console.show(element + ",") }

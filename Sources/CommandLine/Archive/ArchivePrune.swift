@@ -2,6 +2,7 @@ import ArgumentParser
 import RaftoralArchive
 import RaftoralBase
 import RaftoralClientCommands
+import RaftoralReactor
 
 extension ArchiveCommand {
     struct Prune: ParsableCommand {
@@ -20,29 +21,43 @@ extension ArchiveCommand {
             var keptImage: PointView?
         }
 
+        private func prune(_ chain: ArchiveChain, before milliseconds: Int64, on loop: EventLoop)
+            async throws(ArchiveError) -> Pruner.Outcome
+        {
+            let progress = ArchiveProgress(clock: loop.clock)
+            let pruner = Pruner(chain) { count in
+                progress.show("objects deleted: \(count)")
+                return true
+            }
+            let verification = Verification(chain, executor: loop, report: progress.report)
+            var outcome = try await pruner.prune(before: milliseconds, verification: verification)
+            let swept = try await AbandonedImages(chain).sweepAllButNewest {
+                progress.show("parts of failed uploads deleted: \($0)")
+            }
+            if let failure = swept.failure { throw .store(failure) }
+            outcome.deletedCount += swept.deletedCount
+            return outcome
+        }
+
         func run() throws {
             try options.run { chain, loop throws(ArchiveError) in
-                let progress = ArchiveProgress(clock: loop.clock)
-                let end = loop.clock.wallMilliseconds - archiveKeep.seconds * 1_000
-                let pruner = Pruner(chain) { count in
-                    progress.show("objects deleted: \(count)")
-                    return true
+                let (end, all) = (loop.clock.wallMilliseconds - archiveKeep.seconds * 1_000, GroupChains(chain))
+                try await all.refresh()
+                var outcomes: [Pruner.Outcome] = []
+                for own in try await options.chains(beside: chain) {
+                    let oldest =
+                        all.parts.count == 1 ? end : try await all.pruningMilliseconds(of: own.group, keepingFrom: end)
+                    outcomes.append(try await prune(own, before: oldest, on: loop))
                 }
-                let verification = Verification(chain, executor: loop, report: progress.report)
-                var outcome = try await pruner.prune(before: end, verification: verification)
-                let swept = try await AbandonedImages(chain).sweepAllButNewest {
-                    progress.show("parts of failed uploads deleted: \($0)")
-                }
-                if let failure = swept.failure { throw .store(failure) }
-                outcome.deletedCount += swept.deletedCount
-                let kept = outcome.keptImage?.point
+                let deletedCount = outcomes.reduce(0) { $0 + $1.deletedCount }
+                let kept = outcomes.compactMap { $0.keptImage?.point }.max { $0.milliseconds < $1.milliseconds }
                 let rest = kept.map { "Restores are possible from \($0)" } ?? "No image is older than \(archiveKeep)"
                 Console.answer(
                     options.output,
                     View(
-                        clusterID: chain.clusterID, deletedCount: outcome.deletedCount,
+                        clusterID: chain.clusterID, deletedCount: deletedCount,
                         keptImage: kept.map(PointView.init)),
-                    "✓ objects deleted: \(outcome.deletedCount). \(rest)")
+                    "✓ objects deleted: \(deletedCount). \(rest)")
             }
         }
     }

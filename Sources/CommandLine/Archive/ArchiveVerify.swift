@@ -29,29 +29,58 @@ extension ArchiveCommand {
             var problems: [String]
             var comparedImageCount: Int?
             var comparedRunCount: Int?
+            var group: UInt64?
+        }
+
+        private struct GroupsView: Encodable {
+            var clusterID: String
+            var groups: [View] = []
+            var problems: [String] = []
         }
 
         func run() throws {
             try options.run { chain, loop throws(ArchiveError) in
-                let progress = ArchiveProgress(clock: loop.clock)
-                let found = Verification(chain, executor: loop, report: progress.report)
-                try await found.run()
-                var view = View(
-                    clusterID: chain.clusterID, objectCount: found.objectCount, entryCount: found.entryCount,
-                    imageCount: found.imageCount, gapCount: found.gapCount, newest: found.end.map(PointView.init),
-                    problems: found.problems)
-                if deep, view.problems.isEmpty {
-                    progress.lastIndex = found.end?.index
-                    let replayed = try await replay(chain, on: loop, progress)
-                    (view.comparedImageCount, view.comparedRunCount) = (replayed.imageCount, replayed.runCount)
-                    view.problems = replayed.problems
+                let chains = try await options.chains(beside: chain)
+                var all = GroupsView(clusterID: chain.clusterID)
+                for own in chains where all.problems.count < Verification.archiveProblemCountMax {
+                    var view = try await verify(own, on: loop)
+                    if chains.count > 1 || options.onlyGroup != nil { view.group = own.group.rawValue }
+                    all.groups.append(view)
+                    all.problems += view.problems
                 }
-                if options.output == .json { Console.json(view) } else if view.problems.isEmpty { show(view) }
-                guard !view.problems.isEmpty else { return }
+                if all.problems.isEmpty, options.onlyGroup == nil {
+                    all.problems = try await GroupChains(chain).problems()
+                }
+                if options.output == .table {
+                    if all.problems.isEmpty { for view in all.groups { show(view) } }
+                } else if chains.count == 1, all.problems == all.groups[0].problems {
+                    Console.json(all.groups[0])
+                } else {
+                    Console.json(all)
+                }
+                guard !all.problems.isEmpty else { return }
                 let verdict = "the archive of cluster \(chain.clusterID) has problems"
-                let lines = [verdict + (found.hasGivenUp ? ". These are the first:" : ":")] + view.problems
+                let hasGivenUp = all.problems.count >= Verification.archiveProblemCountMax
+                let lines = [verdict + (hasGivenUp ? ". These are the first:" : ":")] + all.problems
                 throw .refused(lines.map { $0.escapingControls() }.joined(separator: "\n  • "))
             }
+        }
+
+        private func verify(_ chain: ArchiveChain, on loop: EventLoop) async throws(ArchiveError) -> View {
+            let progress = ArchiveProgress(clock: loop.clock)
+            let found = Verification(chain, executor: loop, report: progress.report)
+            try await found.run()
+            var view = View(
+                clusterID: chain.clusterID, objectCount: found.objectCount, entryCount: found.entryCount,
+                imageCount: found.imageCount, gapCount: found.gapCount, newest: found.end.map(PointView.init),
+                problems: found.problems)
+            if deep, view.problems.isEmpty, found.end?.index ?? 0 > 0 {
+                progress.lastIndex = found.end?.index
+                let replayed = try await replay(chain, on: loop, progress)
+                (view.comparedImageCount, view.comparedRunCount) = (replayed.imageCount, replayed.runCount)
+                view.problems = replayed.problems
+            }
+            return view
         }
 
         private func replay(_ chain: ArchiveChain, on loop: EventLoop, _ progress: ArchiveProgress)
@@ -76,7 +105,8 @@ extension ArchiveCommand {
 
         private func show(_ view: View) {
             let end = view.newest.map { " up to \($0.time) (entry \($0.index))" } ?? ""
-            Console.out("✓ the archive of cluster \(view.clusterID) is whole\(end)")
+            let group = view.group.map { "group \($0) of " } ?? ""
+            Console.out("✓ the archive of \(group)cluster \(view.clusterID) is whole\(end)")
             Console.out(
                 "  log objects: \(view.objectCount), entries: \(view.entryCount), images: \(view.imageCount), "
                     + "gaps: \(view.gapCount)")

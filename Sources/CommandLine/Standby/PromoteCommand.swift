@@ -31,6 +31,10 @@ extension StandbyCommand {
         )
         var oldClusterIsDown = false
 
+        @Option(
+            help: "With several groups: continue from the newest time that all have, or from the newest state of each.")
+        var cut: Cut.Choice?
+
         @Flag(help: "Only say whether the promotion could begin. Nothing is written or stopped.")
         var check = false
 
@@ -52,10 +56,7 @@ extension StandbyCommand {
             if (dataDir == nil) == (members == nil) {
                 throw ValidationError("Name the standbys by either --data-dir DIR or --members A,B,C.")
             }
-            let countMax = Limits().node.voterCountMax
-            if let members, members.addresses.count > countMax {
-                throw ValidationError("--members names at most \(countMax) standbys. Further nodes can join later.")
-            }
+            if from != nil, cut != nil { throw ValidationError("--from loses nothing in any group: leave --cut out.") }
             if from != nil, oldClusterIsDown {
                 throw ValidationError("--from stops a cluster that runs: leave --old-cluster-is-down out.")
             }

@@ -21,6 +21,9 @@ struct StandbyCommand: ParsableCommand {
             if node.archiving.archive == nil {
                 try FlagRules.refuse("A standby follows an archive: give the cluster's --archive.")
             }
+            if let group = standby.group, group == 0 || group >= GroupID.spare.rawValue {
+                try FlagRules.refuse("--group is the id of a workflow group, as 'raftoral archive list' shows it.")
+            }
             if node.address.port == 0 {
                 try FlagRules.refuse("A seal names a standby by its --address: give a port other than 0.")
             }
@@ -42,6 +45,11 @@ struct StandbyOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp("The cluster, if the archive has several. Default: the newest successor.", valueName: "id"))
     var cluster: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "The workflow group to follow. Each group needs standbys of its own. Default: 1.", valueName: "id"))
+    var group: UInt64?
 
     @Flag(
         help: "Exit when the data directory has become a node's, so that a program with Swift workflows can serve it.")

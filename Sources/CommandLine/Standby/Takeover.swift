@@ -46,17 +46,35 @@ final class Takeover {
         }
         try await refresh()
         let chain = try await followedChain()
-        var end = try await chain.authenticEnd()
-        Console.show("The archive of cluster \(chain.clusterID) reaches \(end.end).")
-        if end.kind == .seal {
+        let end = try await chain.authenticEnd()
+        try await showReach(of: chain, endingIn: end)
+        if let outcome = try await Promotion.outcome(of: chain, endingIn: end) {
             // These may be the nodes of an earlier promotion, named by mistake for the way back.
             if let status = try? await old?.status() { try require(status, of: chain) }
-        } else {
-            try await prepare(chain, end)
-            if command.check { return Console.show("✓ The promotion could begin. \(fence(after: end))") }
-            end = try await seal(chain, by: try promotion(of: chain))
+            return try await finish(chain, outcome)
         }
-        try await finish(chain, end)
+        if end.kind == .seal {
+            standing = "An earlier command has begun to seal the archive, so the old cluster stops."
+        }
+        let milliseconds = try await prepare(chain)
+        if command.check { return Console.show("✓ The promotion could begin. \(fence(of: milliseconds))") }
+        try await finish(chain, try await seal(chain, by: try promotion(of: chain)))
+    }
+
+    private func showReach(of chain: ArchiveChain, endingIn end: ObjectHeader) async throws {
+        guard !end.branches.isEmpty else {
+            return Console.show("The archive of cluster \(chain.clusterID) reaches \(end.end).")
+        }
+        for part in try await parts(of: chain) {
+            let reach = part.end.map { "reaches \($0.end)" } ?? "has not begun"
+            Console.show("The archive of group \(part.group) of cluster \(chain.clusterID) \(reach).")
+        }
+    }
+
+    private func parts(of chain: ArchiveChain) async throws -> [GroupChains.Part] {
+        let chains = GroupChains(chain)
+        try await chains.refresh()
+        return chains.parts
     }
 
     // MARK: - Before the seal
@@ -108,24 +126,29 @@ final class Takeover {
     private var proofWithoutStop: Promotion.Proof { command.oldClusterIsDown ? .oldClusterIsDown : .archivedBound }
 
     private func promotion(of chain: ArchiveChain) throws -> Promotion {
-        Promotion(chain: chain, standbys: try candidates.map(report), environment: environment)
+        var promotion = Promotion(chain: chain, standbys: try candidates.map(report), environment: environment)
+        promotion.choice = command.cut
+        return promotion
     }
 
-    private func prepare(_ chain: ArchiveChain, _ end: ObjectHeader) async throws {
-        _ = try promotion(of: chain).draft(after: end, old == nil ? proofWithoutStop : .stopEntry(end.last))
-        try await awaitStandbys(reaching: end.last)
+    /// Returns how long the standbys would wait for the old leases.
+    private func prepare(_ chain: ArchiveChain) async throws -> UInt64 {
+        let (milliseconds, indexes) = try await promotion(of: chain).check(old == nil ? proofWithoutStop : nil)
+        try await awaitStandbys(reaching: indexes)
         if let old {
             let status: ClusterStatusResponse
             do { status = try await old.status() } catch { throw failure(error, at: old.target, "the old cluster") }
             try require(status, of: chain)
             // A cluster whose uploads fail would be stopped, and could have no successor.
-            let index = status.groups.first { $0.groupID == .firstWorkflows }?.appliedIndex ?? 0
-            try await awaitArchive(chain, reaching: index)
-            try await awaitStandbys(reaching: index)
+            for part in try await parts(of: chain) {
+                try await awaitArchive(part.chain, reaching: try await stop(old, part.chain, onlyChecks: true))
+            }
+            try await awaitStandbys(reaching: try await promotion(of: chain).check(nil).indexes)
         }
         if case .idle = candidates[0].state {
             Console.show("No standby runs on the directory, so its state is not checked. A promotion first catches up.")
         }
+        return milliseconds
     }
 
     private func require(_ status: ClusterStatusResponse, of chain: ArchiveChain) throws(ClientFailure) {
@@ -135,12 +158,16 @@ final class Takeover {
         )
     }
 
-    private func awaitStandbys(reaching index: LogIndex) async throws {
+    private func awaitStandbys(reaching indexes: [GroupID: LogIndex]) async throws {
         if case .idle = candidates[0].state { return }
         try await wait {
             try await refresh()
-            let behind = try candidates.filter { try report(of: $0).index < index }.compactMap(\.obstacle)
-            return behind.isEmpty ? nil : "the standbys need entry \(index); \(behind.joined(separator: "; "))"
+            let behind = try candidates.compactMap { candidate -> String? in
+                let report = try self.report(of: candidate)
+                guard let index = indexes[report.record.group], report.index < index else { return nil }
+                return candidate.obstacle.map { "\($0), and needs entry \(index)" }
+            }
+            return behind.isEmpty ? nil : behind.joined(separator: "; ")
         }
     }
 
@@ -168,26 +195,43 @@ final class Takeover {
             do { try await StoreProbe.run(store, id: .random(in: .min ... .max)) } catch {
                 throw ArchiveError.store(error)
             }
-            let index = try await stop(old, chain.clusterID)
-            Console.show("Cluster \(chain.clusterID) has stopped at entry \(index).")
-            try await awaitArchive(chain, reaching: index)
-            proof = .stopEntry(index)
+            proof = .stopEntries(try await stopGroups(old, chain))
         }
         standing = "The archive may be sealed. Repeat the command to continue."
         return try await promotion.seal(proof)
     }
 
-    private func stop(_ old: NodeClient, _ clusterID: String) async throws(ClientFailure) -> LogIndex {
+    /// Returns when the archive has the stop entry of each group. The entries before one may announce a further group.
+    private func stopGroups(_ old: NodeClient, _ chain: ArchiveChain) async throws -> [GroupID: LogIndex] {
+        var indexes: [GroupID: LogIndex] = [:]
+        while true {
+            let all = try await parts(of: chain)
+            let running = all.filter { indexes[$0.group] == nil }
+            if running.isEmpty { return indexes }
+            for part in running {
+                let index = try await stop(old, part.chain)
+                indexes[part.group] = index
+                let subject = all.count == 1 ? "Cluster \(chain.clusterID)" : "Group \(part.group)"
+                Console.show("\(subject) has stopped at entry \(index).")
+            }
+            for part in running { try await awaitArchive(part.chain, reaching: indexes[part.group] ?? 0) }
+        }
+    }
+
+    private func stop(_ old: NodeClient, _ chain: ArchiveChain, onlyChecks: Bool = false) async throws(ClientFailure)
+        -> LogIndex
+    {
         let advice = "Keep its nodes running, and repeat the command to continue."
+        let request = StopClusterRequest(clusterID: chain.clusterID, groupID: chain.group, onlyChecks: onlyChecks)
         do throws(GRPCStatus) {
             let answer = try await old.call(
-                StopClusterRequest.methodPath, StopClusterRequest(clusterID: clusterID), StopClusterResponse.self,
+                StopClusterRequest.methodPath, request, StopClusterResponse.self,
                 timeout: .seconds(command.timeout))
-            standing = "The old cluster is stopped. \(advice)"
+            if !onlyChecks { standing = "The old cluster is stopped. \(advice)" }
             return answer.index
         } catch {
             let isRefused = [.failedPrecondition, .permissionDenied, .unauthenticated].contains(error.code)
-            if !isRefused { standing = "The old cluster may be stopped. \(advice)" }
+            if !isRefused, !onlyChecks { standing = "The old cluster may be stopped. \(advice)" }
             throw failure(error, at: old.target, "the old cluster")
         }
     }
@@ -207,9 +251,10 @@ final class Takeover {
         }
         standing =
             "The archive is sealed, and running standbys continue by themselves. Repeat the command to wait for them."
-        Console.show("It is sealed at \(seal.end), for cluster \(successor.clusterID) at \(addresses).")
+        let point = seal.kind == .cut ? ArchivePoint.text(seal.lastMilliseconds) : "\(seal.end)"
+        Console.show("It is sealed at \(point), for cluster \(successor.clusterID) at \(addresses).")
         if command.check { return }
-        if nextEnd == nil { Console.show(fence(after: seal)) }
+        if nextEnd == nil { Console.show(fence(of: seal.fenceMilliseconds)) }
         try await wait(extra: .milliseconds(seal.fenceMilliseconds)) {
             try await refresh()
             let obstacles = candidates.compactMap(\.obstacle)
@@ -224,8 +269,8 @@ final class Takeover {
                 : "  Start its nodes on their directories, without --bootstrap and --peers.")
     }
 
-    private func fence(after header: ObjectHeader) -> String {
-        let seconds = Double(header.fenceMilliseconds) / 1000
+    private func fence(of milliseconds: UInt64) -> String {
+        let seconds = Double(milliseconds) / 1000
         return seconds == 0
             ? "There is no lease to wait for." : "The standbys wait \(seconds) s for the old leases to end."
     }

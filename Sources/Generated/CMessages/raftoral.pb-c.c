@@ -12751,7 +12751,7 @@ const ProtobufCMessageDescriptor raftoral__delete_response__descriptor =
   (ProtobufCMessageInit) raftoral__delete_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__stop_cluster_request__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__stop_cluster_request__field_descriptors[3] =
 {
   {
     "cluster_id",
@@ -12765,14 +12765,40 @@ static const ProtobufCFieldDescriptor raftoral__stop_cluster_request__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "group_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StopClusterRequest, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "only_checks",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StopClusterRequest, only_checks),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__stop_cluster_request__field_indices_by_name[] = {
   0,   /* field[0] = cluster_id */
+  1,   /* field[1] = group_id */
+  2,   /* field[2] = only_checks */
 };
 static const ProtobufCIntRange raftoral__stop_cluster_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__stop_cluster_request__descriptor =
 {
@@ -12782,7 +12808,7 @@ const ProtobufCMessageDescriptor raftoral__stop_cluster_request__descriptor =
   "Raftoral__StopClusterRequest",
   "raftoral",
   sizeof(Raftoral__StopClusterRequest),
-  1,
+  3,
   raftoral__stop_cluster_request__field_descriptors,
   raftoral__stop_cluster_request__field_indices_by_name,
   1,  raftoral__stop_cluster_request__number_ranges,

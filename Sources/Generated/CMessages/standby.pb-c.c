@@ -115,7 +115,7 @@ const ProtobufCMessageDescriptor raftoral__describe_standby_request__descriptor 
   (ProtobufCMessageInit) raftoral__describe_standby_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field_descriptors[12] =
 {
   {
     "token",
@@ -249,11 +249,24 @@ static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "group_id",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeStandbyResponse, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__describe_standby_response__field_indices_by_name[] = {
   1,   /* field[1] = address */
   5,   /* field[5] = applied_index */
   2,   /* field[2] = cluster_id */
+  11,   /* field[11] = group_id */
   9,   /* field[9] = highest_proposer_node_id */
   6,   /* field[6] = image_byte_count */
   10,   /* field[10] = key_ids */
@@ -266,7 +279,7 @@ static const unsigned raftoral__describe_standby_response__field_indices_by_name
 static const ProtobufCIntRange raftoral__describe_standby_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_standby_response__descriptor =
 {
@@ -276,7 +289,7 @@ const ProtobufCMessageDescriptor raftoral__describe_standby_response__descriptor
   "Raftoral__DescribeStandbyResponse",
   "raftoral",
   sizeof(Raftoral__DescribeStandbyResponse),
-  11,
+  12,
   raftoral__describe_standby_response__field_descriptors,
   raftoral__describe_standby_response__field_indices_by_name,
   1,  raftoral__describe_standby_response__number_ranges,

@@ -4211,9 +4211,15 @@ extension DeleteResponse: ProtobufMessage {
 public struct StopClusterRequest: WireMessage {
     /// Any other cluster refuses the call.
     public var clusterID: String
+    /// Each workflow group is stopped by a call of its own; 0 stands for 1.
+    public var groupID: GroupID
+    /// Nothing is stopped, and the answer has the group's applied index.
+    public var onlyChecks: Bool
 
-    public init(clusterID: String = "") {
+    public init(clusterID: String = "", groupID: GroupID = 0, onlyChecks: Bool = false) {
         self.clusterID = clusterID
+        self.groupID = groupID
+        self.onlyChecks = onlyChecks
     }
 }
 
@@ -4232,18 +4238,22 @@ extension StopClusterRequest: ProtobufMessage {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.StopClusterRequest.cluster_id"))
+            clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.StopClusterRequest.cluster_id"),
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.StopClusterRequest.group_id"),
+            onlyChecks: raw.pointee.only_checks != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.onlyChecks { writer.varint(3, self.onlyChecks ? 1 : 0) }
+        if self.groupID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
         if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
     }
 }
 
 /// The stop entry is committed.
 public struct StopClusterResponse: WireMessage {
-    /// Of the stop entry in group 1; no later entry changes a workflow.
+    /// Of the stop entry in the group; no later entry changes one of its workflows.
     public var index: LogIndex
     public var clusterID: String
 

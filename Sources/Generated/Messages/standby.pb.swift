@@ -86,8 +86,10 @@ public struct DescribeStandbyResponse: WireMessage {
     public var highestProposerNodeID: NodeID
     /// The keys with which it can read a seal; an empty id stands for no encryption.
     public var keyIDs: [[UInt8]]
+    /// The workflow group that it follows.
+    public var groupID: GroupID
 
-    public init(token: String = "", address: String = "", clusterID: String = "", seal: [UInt8] = [], phase: StandbyPhase = .catchingUp, appliedIndex: LogIndex = 0, imageByteCount: UInt64 = 0, problem: String = "", willServe: Bool = false, highestProposerNodeID: NodeID = 0, keyIDs: [[UInt8]] = []) {
+    public init(token: String = "", address: String = "", clusterID: String = "", seal: [UInt8] = [], phase: StandbyPhase = .catchingUp, appliedIndex: LogIndex = 0, imageByteCount: UInt64 = 0, problem: String = "", willServe: Bool = false, highestProposerNodeID: NodeID = 0, keyIDs: [[UInt8]] = [], groupID: GroupID = 0) {
         self.token = token
         self.address = address
         self.clusterID = clusterID
@@ -99,6 +101,7 @@ public struct DescribeStandbyResponse: WireMessage {
         self.willServe = willServe
         self.highestProposerNodeID = highestProposerNodeID
         self.keyIDs = keyIDs
+        self.groupID = groupID
     }
 }
 
@@ -127,11 +130,13 @@ extension DescribeStandbyResponse: ProtobufMessage {
             problem: try FieldReader.text(raw.pointee.problem, "raftoral.DescribeStandbyResponse.problem"),
             willServe: raw.pointee.will_serve != 0,
             highestProposerNodeID: try FieldReader.identifier(raw.pointee.highest_proposer_node_id, "raftoral.DescribeStandbyResponse.highest_proposer_node_id"),
-            keyIDs: try FieldReader.list(raw.pointee.n_key_ids, raw.pointee.key_ids) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+            keyIDs: try FieldReader.list(raw.pointee.n_key_ids, raw.pointee.key_ids) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.DescribeStandbyResponse.group_id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.groupID.rawValue != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
         for element in self.keyIDs.reversed() { writer.bytes(11, element) }
         if self.highestProposerNodeID.rawValue != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.highestProposerNodeID.rawValue)) }
         if self.willServe { writer.varint(9, self.willServe ? 1 : 0) }

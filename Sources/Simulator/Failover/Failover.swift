@@ -156,7 +156,7 @@ final class Failover {
         if new.members.isEmpty { startStandbys() }
         let stop = setup.isPlanned ? ask(old, StopClusterRequest(clusterID: standbys.clusterID)) : nil
         guard old.checker.violation == nil else { return }
-        let proof: Promotion.Proof = stop.map { .stopEntry($0.index) } ?? .archivedBound
+        let proof: Promotion.Proof = stop.map { .stopEntries([.firstWorkflows: $0.index]) } ?? .archivedBound
         for team in setup.teams { standbys.promote(team.map { reports[$0] }, proof, log: old.operators.log) }
         wait(for: "a promotion", rule: Self.promotionRule) { promotedDisk != nil }
         guard old.checker.violation == nil, let promotedDisk else { return }

@@ -2305,10 +2305,18 @@ struct  Raftoral__StopClusterRequest
    * any other cluster refuses the call
    */
   char *cluster_id;
+  /*
+   * each workflow group is stopped by a call of its own; 0 stands for 1
+   */
+  uint64_t group_id;
+  /*
+   * nothing is stopped, and the answer has the group's applied index
+   */
+  protobuf_c_boolean only_checks;
 };
 #define RAFTORAL__STOP_CLUSTER_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__stop_cluster_request__descriptor) \
-    , (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0, 0 }
 
 
 /*
@@ -2318,7 +2326,7 @@ struct  Raftoral__StopClusterResponse
 {
   ProtobufCMessage base;
   /*
-   * of the stop entry in group 1; no later entry changes a workflow
+   * of the stop entry in the group; no later entry changes one of its workflows
    */
   uint64_t index;
   char *cluster_id;

@@ -88,10 +88,14 @@ struct  Raftoral__DescribeStandbyResponse
    */
   size_t n_key_ids;
   ProtobufCBinaryData *key_ids;
+  /*
+   * the workflow group that it follows
+   */
+  uint64_t group_id;
 };
 #define RAFTORAL__DESCRIBE_STANDBY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_standby_response__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, RAFTORAL__STANDBY_PHASE__STANDBY_PHASE_CATCHING_UP, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, RAFTORAL__STANDBY_PHASE__STANDBY_PHASE_CATCHING_UP, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0 }
 
 
 /* Raftoral__DescribeStandbyRequest methods */

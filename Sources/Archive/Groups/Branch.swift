@@ -1,0 +1,65 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralClusterClient
+import RaftoralMessages
+
+/// A group that a link of another group's chain announces. A split group is a branch of its source, and an added one of group 1.
+///
+/// A chain begins only after it is announced. So whoever follows the branches from group 1 finds every group that may have a lease,
+/// and every group on which an archived entry depends.
+package struct Branch: Equatable, Sendable {
+    package var group: GroupID
+    /// No entry before this time depends on the group.
+    package var sinceMilliseconds: Int64
+}
+
+extension GroupRecord {
+    /// The group whose chain announces this one.
+    var parent: GroupID { isSplit ? sourceGroupID : .firstWorkflows }
+}
+
+extension ObjectHeader {
+    /// Derives the branches of a new link of `group` from its `members`. A plan counts only from its `split` on, because the copy
+    /// before that may take hours.
+    /// - Parameter split: of a state at or after the link's last entry.
+    mutating func announceBranches(of group: GroupID, split: SplitState?, since milliseconds: Int64) {
+        let known = branches
+        branches = members.groups.compactMap { record in
+            let id = record.groupID
+            guard id > group, record.parent == group, record.phase != .aborted else { return nil }
+            if split?.plan == id, split?.phase == .aborted { return nil }
+            if let branch = known.first(where: { $0.group == id }) { return branch }
+            guard record.exists || split?.plan ?? 0 >= id else { return nil }
+            return Branch(group: id, sinceMilliseconds: max(milliseconds, record.firstMilliseconds))
+        }
+    }
+}
+
+extension MembershipState {
+    /// Adds the spent ids, the groups and the outcomes that another copy knows. Either may lag behind group 0.
+    mutating func learn(from other: MembershipState) {
+        highestNodeID = max(highestNodeID, other.highestNodeID)
+        for record in other.groups {
+            let place = groups.firstIndex { $0.groupID >= record.groupID } ?? groups.count
+            if place == groups.count || groups[place].groupID != record.groupID {
+                groups.insert(record, at: place)
+            } else if groups[place].phase == .planned {
+                groups[place] = record
+            }
+        }
+    }
+
+    /// Decides all plans for a cluster that continues with these groups. A group that is frozen then ends its split accordingly.
+    func continuing(with present: [GroupID]) -> MembershipState {
+        var next = self
+        for place in groups.indices {
+            let isPresent = present.contains(groups[place].groupID)
+            if !isPresent, groups[place].phase != .aborted {
+                next.groups[place].abortReason = "the cluster continues from an earlier time"
+            }
+            next.groups[place].phase = isPresent ? .serving : .aborted
+            (next.groups[place].isSettled, next.groups[place].origin) = (true, "")
+        }
+        return next
+    }
+}

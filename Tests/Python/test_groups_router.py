@@ -1,0 +1,51 @@
+"""What a call keeps on its way to another group."""
+
+import grpc
+import pytest
+import raftoral_pb2 as pb
+import raftoral_pb2_grpc as rpc
+from groups import Groups
+from nodes import PATIENCE
+from temporal_player import Player, Refusal, command
+from temporalio.api.enums.v1 import EventType
+
+pytestmark = pytest.mark.long
+
+
+def event_types(player):
+    return [event.event_type for event in player.call("GetWorkflowExecutionHistory", execution=player.execution).history.events]
+
+
+def test_a_token_without_a_namespace_finds_its_group_from_every_node(processes):
+    groups = Groups(processes)
+    # These two groups use the same log indexes for different runs.
+    groups.add("shop")
+    groups.add("bank")
+    for number, node in enumerate(groups.nodes + groups.spares(1)):
+        players = [Player(node.channel, f"order-{number}", name) for name in ("default", "shop", "bank")]
+        for player in players:
+            player.start()
+        for player in players:
+            token = player.call("PollWorkflowTaskQueue", task_queue=player.queue).task_token
+            invalid = command("start_timer", timer_id="a\0b")
+            assert isinstance(player.attempt("RespondWorkflowTaskCompleted", namespace="", task_token=token, commands=[invalid]), Refusal)
+            assert EventType.EVENT_TYPE_WORKFLOW_TASK_FAILED in event_types(player)
+            token = player.call("PollWorkflowTaskQueue", task_queue=player.queue).task_token
+            player.call("RespondWorkflowTaskCompleted", namespace="", task_token=token, commands=[command("complete_workflow_execution")])
+            assert event_types(player)[-1] == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_COMPLETED
+        stranger = Player(node.channel, "order", "nowhere")
+        refusal = stranger.attempt("StartWorkflowExecution", **stranger.start_request())
+        assert (refusal.code, refusal.message) == (grpc.StatusCode.NOT_FOUND, "Namespace nowhere is not found.")
+        assert refusal.details[0].type_url.endswith("NamespaceNotFoundFailure")
+
+
+def test_the_owner_counts_forwarded_calls_for_the_quota(processes):
+    groups = Groups(processes)
+    groups.add("shop")
+    limits = pb.SetNamespaceLimitsRequest(namespace="shop", limits={"calls-per-second": 1})
+    rpc.WorkflowServiceStub(groups.entry.channel).SetNamespaceLimits(limits, timeout=PATIENCE)
+    player = Player(groups.entry.channel, "order", "shop")
+    outcomes = [call.peek() for call in [player.begin("ListSchedules") for _ in range(30)]]
+    refusals = [outcome for outcome in outcomes if isinstance(outcome, Refusal)]
+    assert 0 < len(refusals) < len(outcomes)
+    assert all("exceeds its quota" in refusal.message and refusal.details for refusal in refusals)

@@ -125,3 +125,6 @@ public struct ProposalID: Hashable, Sendable {
 
 /// The namespace of requests that name none. It always exists.
 public let defaultNamespace = "default"
+
+/// The key in the data of `RegisterNamespace` whose value is the group that gets the namespace. It is not stored.
+package let namespaceGroupKey = "raftoral.group"

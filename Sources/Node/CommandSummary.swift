@@ -114,7 +114,8 @@ package struct CommandSummary {
         case .endActivity(let command): concerns(command.target.token?.run)
         case .heartbeat(let command): concerns(command.target.token?.run)
         case .returnWorkflowTask, .returnActivity, .reclaimTask, .adoptFunctions, .resetPiece, .raiseLevel,
-            .announceQuery, .park, .timeZone, .putEndpoint, .endNexusAttempt, .completeOperation, .resendCallbacks,
+            .announceQuery, .park, .timeZone, .putEndpoint, .changeRegistry, .endNexusAttempt, .completeOperation,
+            .resendCallbacks,
             .admit, .endCount, .batchStep, .reportTrouble:
             concerns(LogIndex?.none)
         }

@@ -55,6 +55,7 @@ extension ExecutionCommand {
         case .endNexusAttempt(let command): type(of: command).requiredLevel
         case .completeOperation(let command): type(of: command).requiredLevel
         case .resendCallbacks(let command): type(of: command).requiredLevel
+        case .changeRegistry(let command): type(of: command).requiredLevel
         case .startStandaloneActivity(let command): type(of: command).requiredLevel
         case .cancelStandaloneActivity(let command): type(of: command).requiredLevel
         case .terminateStandaloneActivity(let command): type(of: command).requiredLevel
@@ -132,6 +133,7 @@ extension ExecutionCommand {
         case .endNexusAttempt(let command): command.runTarget
         case .completeOperation(let command): command.runTarget
         case .resendCallbacks(let command): command.runTarget
+        case .changeRegistry(let command): command.runTarget
         case .startStandaloneActivity(let command): command.runTarget
         case .cancelStandaloneActivity(let command): command.runTarget
         case .terminateStandaloneActivity(let command): command.runTarget
@@ -209,6 +211,7 @@ extension ExecutionCommand {
         case .endNexusAttempt(let command): command.needsNamespace
         case .completeOperation(let command): command.needsNamespace
         case .resendCallbacks(let command): command.needsNamespace
+        case .changeRegistry(let command): command.needsNamespace
         case .startStandaloneActivity(let command): command.needsNamespace
         case .cancelStandaloneActivity(let command): command.needsNamespace
         case .terminateStandaloneActivity(let command): command.needsNamespace
@@ -286,6 +289,7 @@ extension ExecutionCommand {
         case .endNexusAttempt(let command): command.receivers(from: run)
         case .completeOperation(let command): command.receivers(from: run)
         case .resendCallbacks(let command): command.receivers(from: run)
+        case .changeRegistry(let command): command.receivers(from: run)
         case .startStandaloneActivity(let command): command.receivers(from: run)
         case .cancelStandaloneActivity(let command): command.receivers(from: run)
         case .terminateStandaloneActivity(let command): command.receivers(from: run)
@@ -363,6 +367,7 @@ extension ExecutionCommand {
         case .endNexusAttempt(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .completeOperation(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .resendCallbacks(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .changeRegistry(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .startStandaloneActivity(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .cancelStandaloneActivity(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .terminateStandaloneActivity(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
@@ -440,6 +445,7 @@ extension ExecutionCommand {
         case .endNexusAttempt(let command): command.expectedTasks
         case .completeOperation(let command): command.expectedTasks
         case .resendCallbacks(let command): command.expectedTasks
+        case .changeRegistry(let command): command.expectedTasks
         case .startStandaloneActivity(let command): command.expectedTasks
         case .cancelStandaloneActivity(let command): command.expectedTasks
         case .terminateStandaloneActivity(let command): command.expectedTasks
@@ -517,6 +523,7 @@ extension ExecutionCommand {
         case .endNexusAttempt(let command): command.isStoredAtOnce
         case .completeOperation(let command): command.isStoredAtOnce
         case .resendCallbacks(let command): command.isStoredAtOnce
+        case .changeRegistry(let command): command.isStoredAtOnce
         case .startStandaloneActivity(let command): command.isStoredAtOnce
         case .cancelStandaloneActivity(let command): command.isStoredAtOnce
         case .terminateStandaloneActivity(let command): command.isStoredAtOnce
@@ -594,6 +601,7 @@ extension ExecutionCommand {
         case .endNexusAttempt(let command): command.freesSpace
         case .completeOperation(let command): command.freesSpace
         case .resendCallbacks(let command): command.freesSpace
+        case .changeRegistry(let command): command.freesSpace
         case .startStandaloneActivity(let command): command.freesSpace
         case .cancelStandaloneActivity(let command): command.freesSpace
         case .terminateStandaloneActivity(let command): command.freesSpace
@@ -671,6 +679,7 @@ extension ExecutionCommand {
         case .endNexusAttempt(let command): try command.apply(in: engine, &change)
         case .completeOperation(let command): try command.apply(in: engine, &change)
         case .resendCallbacks(let command): try command.apply(in: engine, &change)
+        case .changeRegistry(let command): try command.apply(in: engine, &change)
         case .startStandaloneActivity(let command): try command.apply(in: engine, &change)
         case .cancelStandaloneActivity(let command): try command.apply(in: engine, &change)
         case .terminateStandaloneActivity(let command): try command.apply(in: engine, &change)
@@ -776,8 +785,8 @@ extension ExecutionCommand {
     @inlinable package static func announceQuery(run: LogIndex = 0, queryID: String = "", query: [UInt8] = []) -> Self {
         .announceQuery(.init(run: run, queryID: queryID, query: query))
     }
-    @inlinable package static func registerNamespace(record: NamespaceRecord) -> Self {
-        .registerNamespace(.init(record: record))
+    @inlinable package static func registerNamespace(record: NamespaceRecord, groupID: GroupID = 0, highestKnown: UInt32 = 0) -> Self {
+        .registerNamespace(.init(record: record, groupID: groupID, highestKnown: highestKnown))
     }
     @inlinable package static func updateNamespace(description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, deprecates: Bool = false, coldStorage: ColdStorage? = nil) -> Self {
         .updateNamespace(.init(description: description, ownerEmail: ownerEmail, data: data, retentionMilliseconds: retentionMilliseconds, deprecates: deprecates, coldStorage: coldStorage))
@@ -836,11 +845,14 @@ extension ExecutionCommand {
     @inlinable package static func endNexusAttempt(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, isCancellation: Bool = false, outcome: NexusOutcome, callbackNumber: Int32 = 0) -> Self {
         .endNexusAttempt(.init(run: run, scheduledEventID: scheduledEventID, attempt: attempt, isCancellation: isCancellation, outcome: outcome, callbackNumber: callbackNumber))
     }
-    @inlinable package static func completeOperation(token: String = "", outcome: NexusOutcome) -> Self {
-        .completeOperation(.init(token: token, outcome: outcome))
+    @inlinable package static func completeOperation(token: String = "", outcome: NexusOutcome, deliveryID: Int64 = 0) -> Self {
+        .completeOperation(.init(token: token, outcome: outcome, deliveryID: deliveryID))
     }
     @inlinable package static func resendCallbacks(run: LogIndex = 0, origin: String = "", dismisses: Bool = false) -> Self {
         .resendCallbacks(.init(run: run, origin: origin, dismisses: dismisses))
+    }
+    @inlinable package static func changeRegistry(step: ChangeRegistry.Step? = nil) -> Self {
+        .changeRegistry(.init(step: step))
     }
     @inlinable package static func startStandaloneActivity(runID: String = "", request: Temporal.StartActivityExecutionRequest) -> Self {
         .startStandaloneActivity(.init(runID: runID, request: request))

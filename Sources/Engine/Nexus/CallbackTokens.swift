@@ -35,7 +35,7 @@ extension NexusEndpoints {
 }
 
 extension OperationReference {
-    init?(uncheckedToken token: String) {
+    package init?(uncheckedToken token: String) {
         let digits = token.utf8.dropLast(32).compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
         guard !digits.isEmpty else { return nil }
         let bytes = (0..<digits.count / 2).map { UInt8(digits[2 * $0] << 4 | digits[2 * $0 + 1]) }

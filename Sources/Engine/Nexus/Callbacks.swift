@@ -57,6 +57,7 @@ package struct CallbackPart: RunPart {
         next.callbacks = all.filter { $0.updateID.isEmpty || $0.state == .standby }.map { callback in
             var callback = callback
             (callback.state, callback.attempts, callback.isDismissed) = (.standby, NexusAttempts(), false)
+            callback.isRemote = false
             return callback
         }
     }
@@ -79,6 +80,11 @@ package struct CallbackPart: RunPart {
         run.state.callbacks[index].attempts.dueMilliseconds = change.now
         guard all[index].callback.isOfCluster else { return }
         guard let caller = all[index].caller else {
+            // This group's copy of the key may have come after the callback.
+            if let number = all[index].callerNamespace, change.endpoints?.isRemote(number) == true {
+                run.state.callbacks[index].isRemote = true
+                return
+            }
             return run.state.callbacks[index].end(problem: "the callback has no token of this cluster", at: change.now)
         }
         run.outbox.send(.completion(.init(callbackPlace: Int32(index), caller: caller, outcome: outcome)))
@@ -116,6 +122,9 @@ extension Deliveries {
     func deliver(_ completion: OperationCompletion, from sender: Execution, _ change: inout Change) {
         let index = Int(completion.callbackPlace)
         guard sender.state.callbacks.indices.contains(index) else { return }
+        guard !engine.endpoints.isRemote(completion.caller.namespace) else {
+            return engine.update(sender, &change) { run, _ in run.state.callbacks[index].isRemote = true }
+        }
         let outcome = completion.outcome ?? sender.callbacks.outcome(for: sender.state.callbacks[index])
         let isTaken = engine.complete(completion.caller, with: outcome, &change)
         engine.update(sender, &change) { run, change in

@@ -5,7 +5,7 @@ import RaftoralTemporalMessages
 extension Execution { package var operations: OperationPart { OperationPart(run: self) } }
 
 /// The Nexus operations that a workflow calls. `PendingOperation` decides what happens; this turns it into events.
-/// - State: `operations`, `operationMemory`.
+/// - State: `operations`, `takenDeliveries`, `operationMemory`.
 package struct OperationPart: RunPart {
     package let run: Execution
 
@@ -195,14 +195,19 @@ package struct OperationPart: RunPart {
 
 extension ExecutionMachine {
     /// The only way by which an entry reaches into another namespace. False: the operation is over.
-    func complete(_ reference: OperationReference, with outcome: NexusOutcome, _ change: inout Change) -> Bool {
-        guard let run = lookUp(reference.name), run.isRunning, let namespace = run.namespace,
+    func complete(
+        _ reference: OperationReference, with outcome: NexusOutcome, deliveryID: Int64 = 0, _ change: inout Change
+    ) -> Bool {
+        guard let run = lookUp(reference.name) else { return false }
+        if run.operations.hasTaken(deliveryID) { return true }
+        guard run.isRunning, let namespace = run.namespace,
             let index = run.state.operations.firstIndex(where: { $0.scheduled.requestID == reference.requestID })
         else { return false }
         let own = scope
         scope = namespace
         defer { scope = own }
         update(run, &change) { run, change in
+            if deliveryID != 0 { run.operations.didTake(deliveryID) }
             run.operations.step(at: index, &change) { $0.complete(outcome, at: $1) }
         }
         return true

@@ -10,7 +10,7 @@ extension CallbackPart {
     /// A callback that is due and has not been sent for this long moves to the end of its queue.
     private static let callbackWaitMillisecondsMax: Int64 = 3_600_000
 
-    /// The indexes of the callbacks to URLs that have an attempt to come. Deleting a run ends those that have had one.
+    /// The indexes of the callbacks to URLs and other groups that have an attempt to come. Deleting a run ends those that have had one.
     package var openIndexes: [Int] { all.isEmpty ? [] : run.state.openCallbacks }
 
     /// Each open callback has a deadline, which keeps the state store from deleting the run.
@@ -48,7 +48,7 @@ extension ExecutionState {
     package var openCallbacks: [Int] {
         callbacks.indices.filter { index in
             let attempts = callbacks[index].attempts
-            return attempts.dueMilliseconds > 0 && !callbacks[index].callback.isOfCluster
+            return attempts.dueMilliseconds > 0 && (callbacks[index].isRemote || !callbacks[index].callback.isOfCluster)
                 && !(isDeleted && attempts.endedCount > 0)
         }
     }

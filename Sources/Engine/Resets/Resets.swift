@@ -49,6 +49,7 @@ struct Resets {
         // Callers that were attached after the reset point wait, too.
         let last = newest.flatMap { $0.state.firstRunID == base.state.firstRunID ? $0 : nil } ?? base
         last.callbacks.pass(toReset: &restored)
+        last.operations.passDeliveries(to: &restored)
         if engine.rules.resendsCallbacks, last.callbacks.all.contains(where: \.isLost) {
             engine.update(last, &change) { last, _ in last.callbacks.dismissInherited() }
         }

@@ -29,6 +29,7 @@ final class Successor {
 extension RunStarts {
     func begin(_ successor: Successor, after former: Execution, _ change: inout Change) {
         if !change.injectedBugs.forgetsCallbacks { former.callbacks.pass(toSuccessor: &successor.state) }
+        former.operations.passDeliveries(to: &successor.state)
         engine.update(engine.insert(successor.state, change), &change) { run, change in
             var request = successor.state.request
             request.input = successor.input

@@ -12,12 +12,21 @@ struct CallbackTask {
     let workflowID: String
     /// The time is 0 if the run has not ended.
     let closedMilliseconds: Int64
+    var deliveryID: Int64 = 0
 }
 
 // A callback that is due is a row like an attempt of an operation. The origin of its URL takes the place of the endpoint, and its
 // negated number that of the event.
 extension NexusRow.Lane {
     var isOfCallbacks: Bool { endpoint.text.hasPrefix("http") }
+
+    /// Callbacks to other groups have a lane for each namespace of callers, so a group that is down holds back only its own.
+    fileprivate static let callerPrefix = "to:"
+
+    var callerNamespace: Namespace.Number? {
+        endpoint.text.hasPrefix(Self.callerPrefix)
+            ? Namespace.Number(endpoint.text.dropFirst(Self.callerPrefix.count)) : nil
+    }
 }
 
 extension TaskPosition {
@@ -26,6 +35,8 @@ extension TaskPosition {
 }
 
 extension PendingCallback {
+    fileprivate var lane: String { isRemote ? NexusRow.Lane.callerPrefix + "\(callerNamespace ?? 0)" : origin }
+
     fileprivate var path: String {
         let segments = (callback.nexus?.url ?? "").prefix { $0 != "?" }.split(separator: "/").dropFirst(2)
         return segments.joined(separator: "/").shortened(to: NexusRow.receiverPathByteCountMax)
@@ -37,7 +48,7 @@ extension CallbackPart {
         openIndexes.compactMap { index in
             all[index].dueAttempt.map {
                 NexusRow(
-                    lane: .init(namespace: run.state.namespace, endpoint: UTF8Key(all[index].origin)),
+                    lane: .init(namespace: run.state.namespace, endpoint: UTF8Key(all[index].lane)),
                     position: .init(
                         dueMilliseconds: $0.milliseconds, run: run.id.index, scheduledEventID: -Int64(index + 1)),
                     path: all[index].path)
@@ -52,7 +63,8 @@ extension CallbackPart {
         var task = NexusTask(request: .init(), timeoutMilliseconds: NexusTask.attemptMillisecondsMax)
         task.callback = CallbackTask(
             callback: all[index], outcome: outcome(for: all[index]), namespace: run.namespaceName,
-            workflowID: run.request.workflowID, closedMilliseconds: run.state.closedMilliseconds)
+            workflowID: run.request.workflowID, closedMilliseconds: run.state.closedMilliseconds,
+            deliveryID: deliveryID(at: index))
         return (due, task)
     }
 

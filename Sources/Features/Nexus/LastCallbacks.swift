@@ -20,6 +20,7 @@ final class LastCallbacks {
     private let name: String
     private let call: any ServiceCall
     private let completion: () -> Void
+    private let ownershipRevision: Int
     private var fewest: (count: Int, since: Nanoseconds) = (.max, 0)
 
     /// `completion` does not run if the call fails.
@@ -38,7 +39,11 @@ final class LastCallbacks {
         (self.workflows, namespace, name, self.call, self.completion) = (
             workflows, record.number, record.name, call, completion
         )
+        ownershipRevision = workflows.engine.namespaces.ownershipRevision
     }
+
+    /// A split may have refused some of the deletions, so the owner has to begin again.
+    private var wasInterrupted: Bool { ownershipRevision != workflows.engine.namespaces.ownershipRevision }
 
     /// Successors have higher indexes, so one pass meets them, too.
     private func endRuns(after first: LogIndex) {
@@ -99,6 +104,7 @@ final class LastCallbacks {
             [namespace] database throws(StorageError) in
             try Self.undelivered(in: namespace, database)
         } completion: { [self] (count, hasCallers) in
+            guard !wasInterrupted else { return call.failAsMoved() }
             if count < fewest.count { fewest = (count, clock.now) }
             let isLate = clock.now >= fewest.since + .milliseconds(Self.lastCallbackMillisecondsMax)
             if count == 0 || isLate && (!hasCallers || !workflows.group.takesCommands) { return completion() }
@@ -116,6 +122,7 @@ final class LastCallbacks {
         ) { _, state in
             guard let state else { return true }
             count += state.callbacks.count { $0.dueAttempt?.number == 1 }
+            if state.callbacks.contains(where: { $0.isRemote && $0.dueAttempt != nil }) { hasCallers = true }
             for message in state.undeliveredMessages { if case .completion = message.content { hasCallers = true } }
             return true
         }

@@ -4,7 +4,7 @@ import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
-/// Stores the Nexus endpoints, serves the calls of Nexus, and carries its attempts to workers and URLs. The engine has the endpoints in
+/// Stores the Nexus endpoints, serves the calls of Nexus, and carries its attempts to workers, URLs and other groups. The engine has the endpoints in
 /// memory, because commands of workflows name them.
 package final class Nexus: Feature {
     package static var tables: Tables {
@@ -35,10 +35,12 @@ package final class Nexus: Feature {
         OperationCalls(workflows: workflows).register(on: router)
         let (queues, urls) = (NexusQueues(workflows.dispatcher), URLCarrier(workflows.node, workflows.group.attempts))
         workflows.nexusQueues = queues
-        workflows.add(NexusDispatcher(workflows, queues, urls, SystemCalls(router: router)))
+        let groups = GroupCarrier(workflows.node, router)
+        workflows.add(NexusDispatcher(workflows, queues, urls, groups, SystemCalls(router: router)))
         workflows.add(urls)
         NexusTaskCalls(workflows: workflows, queues: queues).register(on: router)
         router.serve(IncomingTasks(workflows, queues).run)
+        router.serve(IncomingCompletions(workflows: workflows).serve)
         router.serve(CallbackResends(workflows: workflows).serve)
         router.serveOtherHTTP = NexusRoutes(workflows: workflows, router: router).serve
     }

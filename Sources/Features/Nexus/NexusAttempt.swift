@@ -34,7 +34,7 @@ final class NexusAttempt {
     /// Nobody needs the attempt any more.
     private(set) var isWithdrawn = false
     private(set) var isTaken = false
-    /// This is called when the attempt is withdrawn before `take`.
+    /// This is called when the attempt is withdrawn. `take` removes it; a carrier that can recall its request sets it again.
     var onWithdrawal: (() -> Void)?
     private let load: (@escaping (NexusTask?) -> Void) -> Void
     private let end: (NexusOutcome, @escaping Completion) -> Void

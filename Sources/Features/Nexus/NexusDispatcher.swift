@@ -54,6 +54,7 @@ final class NexusDispatcher: EffectJob {
 
     private let queues: NexusQueues
     private let urls: URLCarrier
+    private let groups: GroupCarrier
     private let systemCalls: SystemCalls
     private let group: any Group
     private let runs: Runs
@@ -64,12 +65,16 @@ final class NexusDispatcher: EffectJob {
     /// The term in which this node leads; 0 when it does not.
     private var term: UInt64 = 0
     private var endpointRevision = 0
+    private var ownershipRevision = 0
     /// The store may have lanes that `lanes` lacks.
     private var mustSearch = false
 
-    init(_ workflows: Workflows, _ queues: NexusQueues, _ urls: URLCarrier, _ systemCalls: SystemCalls) {
+    init(
+        _ workflows: Workflows, _ queues: NexusQueues, _ urls: URLCarrier, _ groups: GroupCarrier,
+        _ systemCalls: SystemCalls
+    ) {
         (group, runs, tasks) = (workflows.group, workflows.runs, workflows.dispatcher)
-        (self.queues, self.urls, self.systemCalls) = (queues, urls, systemCalls)
+        (self.queues, self.urls, self.groups, self.systemCalls) = (queues, urls, groups, systemCalls)
     }
 
     private var engine: ExecutionMachine { tasks.engine }
@@ -96,6 +101,24 @@ final class NexusDispatcher: EffectJob {
     }
 
     private func follow() {
+        followLeaderAndEndpoints()
+        if ownershipRevision != engine.namespaces.ownershipRevision { followOwnership() }
+    }
+
+    /// A split has frozen, returned or moved namespaces. The attempts that wait are read again, for the carriers that they need now.
+    private func followOwnership() {
+        ownershipRevision = engine.namespaces.ownershipRevision
+        guard term > 0 else { return }
+        for open in opens.keys.ordered().flatMap({ opens[$0] ?? [] }) {
+            guard let attempt = open.attempt else { continue }
+            let isOwned = engine.namespaces[number: open.lane.key.namespace] != nil
+            if !attempt.isTaken || !isOwned && attempt.onWithdrawal != nil { close(open) }
+        }
+        queues.leaveMovedNamespaces()
+        search()
+    }
+
+    private func followLeaderAndEndpoints() {
         let leading = group.isLeader ? group.term.rawValue : 0
         guard leading != term || endpointRevision != engine.endpoints.revision else { return }
         let (isSameTerm, wasLeading) = (leading == term, term > 0)
@@ -120,6 +143,12 @@ final class NexusDispatcher: EffectJob {
         let rows = engine.run(index) == nil ? [] : run.operations.nexusRows
         for open in opens[index] ?? [] where open.attempt?.isTaken == false {
             if !rows.contains(where: { $0.position == open.position }) { close(open) }
+        }
+        // A request may wait for a worker in another group, which must not start an operation that is over.
+        for open in opens[index] ?? [] where open.attempt?.onWithdrawal != nil && open.position.callbackNumber == 0 {
+            if !run.operations.open.contains(where: { $0.scheduledEventID == open.position.scheduledEventID }) {
+                close(open)
+            }
         }
         for row in rows where !isOpen(row) {
             let lane = lane(row.lane)
@@ -219,7 +248,10 @@ final class NexusDispatcher: EffectJob {
         if lane.key.endpoint.text == SystemEndpoint.key, let namespace = engine.namespaces[number: lane.key.namespace] {
             return systemCalls.carry(attempt, in: namespace.name)
         }
+        if let callers = lane.key.callerNamespace { return groups.carry(attempt, to: .callers(callers)) }
         switch attempt.target {
+        case .worker(let worker) where engine.namespaces[worker.namespace] == nil:
+            groups.carry(attempt, to: .workers(namespace: UTF8Key(worker.namespace), queue: UTF8Key(worker.taskQueue)))
         case .worker: queues.carry(attempt)
         case .external: urls.carry(attempt)
         case nil:
@@ -240,6 +272,10 @@ final class NexusDispatcher: EffectJob {
     private func load(_ open: Open, _ body: @escaping (NexusTask?) -> Void) {
         let index = open.position.run
         guard isCurrent(open) else { return body(nil) }
+        guard engine.namespaces[number: open.lane.key.namespace] != nil else {
+            close(open)
+            return body(nil)
+        }
         guard !tasks.isUncached(index) else {
             return runs.loader.fetch([.index(index)]) { [self] failure in
                 guard failure != nil else { return load(open, body) }

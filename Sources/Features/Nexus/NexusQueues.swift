@@ -122,6 +122,10 @@ final class NexusQueues: FeatureQueues {
     }
 
     private func hand(_ task: NexusTask, of attempt: NexusAttempt, to poller: Poller, _ queue: Queue) {
+        guard !hasMoved(poller.key.namespace) else {
+            wait(poller)
+            return attempt.finish(Self.moved)
+        }
         guard !poller.call.isCancelled else {
             attempt.putBack()
             let queue = destination(poller.key)
@@ -158,6 +162,7 @@ final class NexusQueues: FeatureQueues {
     func poll(_ poller: Poller) {
         guard !poller.call.isCancelled else { return }
         guard tasks.isLeading else { return poller.end().sendToLeader() }
+        guard !hasMoved(poller.key.namespace) else { return poller.end().failAsMoved() }
         if polls.add(poller, onCancel: { [weak self] in _ = self?.polls.remove(poller) }) != nil {
             match(queue(poller.key))
         }
@@ -167,6 +172,7 @@ final class NexusQueues: FeatureQueues {
     private func wait(_ poller: Poller) {
         guard !poller.call.isCancelled else { return }
         guard tasks.isLeading else { return poller.end().sendToLeader() }
+        guard !hasMoved(poller.key.namespace) else { return poller.end().failAsMoved() }
         if polls.release(poller) == .requeue { match(queue(poller.key)) }
     }
 
@@ -175,6 +181,28 @@ final class NexusQueues: FeatureQueues {
         polls.end(
             of: workerKey, identity: identity, in: versions.compactMap { queues[key.of($0)]?.workers },
             reserved: reserved.values.filter { $0.key.of(.unversioned) == key })
+    }
+
+    // MARK: - Splits
+
+    private static var moved: NexusOutcome {
+        .handlerError(type: "UNAVAILABLE", message: "the namespace moves to another group")
+    }
+
+    private func hasMoved(_ namespace: Namespace.Number) -> Bool { tasks.engine.endpoints.isRemote(namespace) }
+
+    /// Polls and attempts follow their namespaces. A task that a worker has stays while the split may be aborted.
+    func leaveMovedNamespaces() {
+        let keys = queues.keys.filter { hasMoved($0.namespace) }.ordered()
+        let old = keys.compactMap { queues[$0] }
+        let calls = polls.removeAll(from: old.map(\.workers))
+        for key in keys { queues[key] = nil }
+        let lost = handedOut.filter {
+            hasMoved($1.namespace) && tasks.engine.namespaces.standing(of: $1.namespace) != .frozen
+        }
+        for token in lost.keys.ordered(by: { $0.lexicographicallyPrecedes($1) }) { finish(token, with: Self.moved) }
+        for call in calls { call.failAsMoved() }
+        for attempt in old.flatMap(\.attempts) where !attempt.isWithdrawn { attempt.finish(Self.moved) }
     }
 
     // MARK: - Time

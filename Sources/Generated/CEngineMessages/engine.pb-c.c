@@ -1555,6 +1555,51 @@ void   raftoral__engine__register_namespace__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__register_namespace__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__change_registry__init
+                     (Raftoral__Engine__ChangeRegistry         *message)
+{
+  static const Raftoral__Engine__ChangeRegistry init_value = RAFTORAL__ENGINE__CHANGE_REGISTRY__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__change_registry__get_packed_size
+                     (const Raftoral__Engine__ChangeRegistry *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__change_registry__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__change_registry__pack
+                     (const Raftoral__Engine__ChangeRegistry *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__change_registry__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__change_registry__pack_to_buffer
+                     (const Raftoral__Engine__ChangeRegistry *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__change_registry__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ChangeRegistry *
+       raftoral__engine__change_registry__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ChangeRegistry *)
+     protobuf_c_message_unpack (&raftoral__engine__change_registry__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__change_registry__free_unpacked
+                     (Raftoral__Engine__ChangeRegistry *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__change_registry__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__update_namespace__data_entry__init
                      (Raftoral__Engine__UpdateNamespace__DataEntry         *message)
 {
@@ -3964,7 +4009,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[73] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[74] =
 {
   {
     "start",
@@ -4842,6 +4887,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "change_registry",
+    220,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, change_registry),
+    &raftoral__engine__change_registry__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -4855,6 +4912,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   2,   /* field[2] = cancel */
   47,   /* field[47] = cancel_standalone_activity */
   57,   /* field[57] = cancel_standalone_operation */
+  73,   /* field[73] = change_registry */
   53,   /* field[53] = complete_operation */
   6,   /* field[6] = complete_workflow_task */
   37,   /* field[37] = configure_queue */
@@ -4918,7 +4976,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[13 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[14 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -4933,7 +4991,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 190, 69 },
   { 200, 70 },
   { 210, 71 },
-  { 0, 73 }
+  { 220, 73 },
+  { 0, 74 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -4943,10 +5002,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  73,
+  74,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  13,  raftoral__engine__execution_command__number_ranges,
+  14,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -6123,7 +6182,7 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__limits_entr
   (ProtobufCMessageInit) raftoral__engine__namespace_record__limits_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[16] =
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[17] =
 {
   {
     "number",
@@ -6317,6 +6376,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "stub_task",
+    220,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, stub_task),
+    &raftoral__engine__stub_task__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__namespace_record__field_indices_by_name[] = {
   14,   /* field[14] = cold_storage */
@@ -6335,15 +6406,17 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   12,   /* field[12] = reported_byte_count */
   7,   /* field[7] = retention_milliseconds */
   9,   /* field[9] = search_attributes */
+  16,   /* field[16] = stub_task */
 };
-static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[5 + 1] =
+static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[6 + 1] =
 {
   { 1, 0 },
   { 170, 11 },
   { 185, 13 },
   { 200, 14 },
   { 210, 15 },
-  { 0, 16 }
+  { 220, 16 },
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor =
 {
@@ -6353,10 +6426,10 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor 
   "Raftoral__Engine__NamespaceRecord",
   "raftoral.engine",
   sizeof(Raftoral__Engine__NamespaceRecord),
-  16,
+  17,
   raftoral__engine__namespace_record__field_descriptors,
   raftoral__engine__namespace_record__field_indices_by_name,
-  5,  raftoral__engine__namespace_record__number_ranges,
+  6,  raftoral__engine__namespace_record__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__namespace_record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8102,7 +8175,7 @@ const ProtobufCMessageDescriptor raftoral__engine__end_batch__descriptor =
   (ProtobufCMessageInit) raftoral__engine__end_batch__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__register_namespace__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__engine__register_namespace__field_descriptors[3] =
 {
   {
     "record",
@@ -8116,14 +8189,40 @@ static const ProtobufCFieldDescriptor raftoral__engine__register_namespace__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "group_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisterNamespace, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "highest_known",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisterNamespace, highest_known),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__register_namespace__field_indices_by_name[] = {
+  1,   /* field[1] = group_id */
+  2,   /* field[2] = highest_known */
   0,   /* field[0] = record */
 };
 static const ProtobufCIntRange raftoral__engine__register_namespace__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__register_namespace__descriptor =
 {
@@ -8133,11 +8232,114 @@ const ProtobufCMessageDescriptor raftoral__engine__register_namespace__descripto
   "Raftoral__Engine__RegisterNamespace",
   "raftoral.engine",
   sizeof(Raftoral__Engine__RegisterNamespace),
-  1,
+  3,
   raftoral__engine__register_namespace__field_descriptors,
   raftoral__engine__register_namespace__field_indices_by_name,
   1,  raftoral__engine__register_namespace__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__register_namespace__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__change_registry__field_descriptors[6] =
+{
+  {
+    "adopt",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChangeRegistry, step_case),
+    offsetof(Raftoral__Engine__ChangeRegistry, adopt),
+    &raftoral__engine__namespace_record__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "copy_endpoints",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChangeRegistry, step_case),
+    offsetof(Raftoral__Engine__ChangeRegistry, copy_endpoints),
+    &raftoral__engine__endpoint_changes__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "settle_stub",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChangeRegistry, step_case),
+    offsetof(Raftoral__Engine__ChangeRegistry, settle_stub),
+    &raftoral__engine__namespace_record__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "doom_stub",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChangeRegistry, step_case),
+    offsetof(Raftoral__Engine__ChangeRegistry, doom_stub),
+    &raftoral__engine__namespace_record__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "remove_stub",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChangeRegistry, step_case),
+    offsetof(Raftoral__Engine__ChangeRegistry, remove_stub),
+    &raftoral__engine__namespace_record__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "restore_stub",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChangeRegistry, step_case),
+    offsetof(Raftoral__Engine__ChangeRegistry, restore_stub),
+    &raftoral__engine__namespace_record__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__change_registry__field_indices_by_name[] = {
+  0,   /* field[0] = adopt */
+  1,   /* field[1] = copy_endpoints */
+  3,   /* field[3] = doom_stub */
+  4,   /* field[4] = remove_stub */
+  5,   /* field[5] = restore_stub */
+  2,   /* field[2] = settle_stub */
+};
+static const ProtobufCIntRange raftoral__engine__change_registry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__change_registry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ChangeRegistry",
+  "ChangeRegistry",
+  "Raftoral__Engine__ChangeRegistry",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ChangeRegistry),
+  6,
+  raftoral__engine__change_registry__field_descriptors,
+  raftoral__engine__change_registry__field_indices_by_name,
+  1,  raftoral__engine__change_registry__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__change_registry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__update_namespace__data_entry__field_descriptors[2] =
@@ -10507,7 +10709,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[63] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[64] =
 {
   {
     "run_id",
@@ -11265,6 +11467,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "taken_deliveries",
+    220,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__ExecutionState, n_taken_deliveries),
+    offsetof(Raftoral__Engine__ExecutionState, taken_deliveries),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -11323,6 +11537,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   3,   /* field[3] = started_milliseconds */
   2,   /* field[2] = status */
   7,   /* field[7] = sticky */
+  63,   /* field[63] = taken_deliveries */
   11,   /* field[11] = timers */
   61,   /* field[61] = transfer */
   46,   /* field[46] = transition_count */
@@ -11331,7 +11546,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   51,   /* field[51] = versioning */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[12 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[13 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -11345,7 +11560,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 170, 60 },
   { 180, 61 },
   { 210, 62 },
-  { 0, 63 }
+  { 220, 63 },
+  { 0, 64 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -11355,10 +11571,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  63,
+  64,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  12,  raftoral__engine__execution_state__number_ranges,
+  13,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -13302,6 +13518,36 @@ const ProtobufCEnumDescriptor raftoral__engine__loan_step__descriptor =
   raftoral__engine__loan_step__enum_values_by_name,
   1,
   raftoral__engine__loan_step__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue raftoral__engine__stub_task__enum_values_by_number[3] =
+{
+  { "STUB_TASK_NOTHING", "RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_NOTHING", 0 },
+  { "STUB_TASK_CREATION", "RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_CREATION", 1 },
+  { "STUB_TASK_DELETION", "RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_DELETION", 2 },
+};
+static const ProtobufCIntRange raftoral__engine__stub_task__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex raftoral__engine__stub_task__enum_values_by_name[3] =
+{
+  { "STUB_TASK_CREATION", 1 },
+  { "STUB_TASK_DELETION", 2 },
+  { "STUB_TASK_NOTHING", 0 },
+};
+const ProtobufCEnumDescriptor raftoral__engine__stub_task__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.engine.StubTask",
+  "StubTask",
+  "Raftoral__Engine__StubTask",
+  "raftoral.engine",
+  3,
+  raftoral__engine__stub_task__enum_values_by_number,
+  3,
+  raftoral__engine__stub_task__enum_values_by_name,
+  1,
+  raftoral__engine__stub_task__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
 static const ProtobufCEnumValue raftoral__engine__activity_outcome__enum_values_by_number[3] =

@@ -97,6 +97,51 @@ void   raftoral__engine__delete_endpoint__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__delete_endpoint__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__endpoint_changes__init
+                     (Raftoral__Engine__EndpointChanges         *message)
+{
+  static const Raftoral__Engine__EndpointChanges init_value = RAFTORAL__ENGINE__ENDPOINT_CHANGES__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__endpoint_changes__get_packed_size
+                     (const Raftoral__Engine__EndpointChanges *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__endpoint_changes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__endpoint_changes__pack
+                     (const Raftoral__Engine__EndpointChanges *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__endpoint_changes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__endpoint_changes__pack_to_buffer
+                     (const Raftoral__Engine__EndpointChanges *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__endpoint_changes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__EndpointChanges *
+       raftoral__engine__endpoint_changes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__EndpointChanges *)
+     protobuf_c_message_unpack (&raftoral__engine__endpoint_changes__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__endpoint_changes__free_unpacked
+                     (Raftoral__Engine__EndpointChanges *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__endpoint_changes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__end_nexus_attempt__init
                      (Raftoral__Engine__EndNexusAttempt         *message)
 {
@@ -688,6 +733,96 @@ const ProtobufCMessageDescriptor raftoral__engine__delete_endpoint__descriptor =
   (ProtobufCMessageInit) raftoral__engine__delete_endpoint__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__engine__endpoint_changes__field_descriptors[5] =
+{
+  {
+    "base_digest",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EndpointChanges, base_digest),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "removed_ids",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__Engine__EndpointChanges, n_removed_ids),
+    offsetof(Raftoral__Engine__EndpointChanges, removed_ids),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "endpoints",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__EndpointChanges, n_endpoints),
+    offsetof(Raftoral__Engine__EndpointChanges, endpoints),
+    &temporal__api__nexus__v1__endpoint__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key_low",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EndpointChanges, key_low),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key_high",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EndpointChanges, key_high),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__endpoint_changes__field_indices_by_name[] = {
+  0,   /* field[0] = base_digest */
+  2,   /* field[2] = endpoints */
+  4,   /* field[4] = key_high */
+  3,   /* field[3] = key_low */
+  1,   /* field[1] = removed_ids */
+};
+static const ProtobufCIntRange raftoral__engine__endpoint_changes__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__endpoint_changes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.EndpointChanges",
+  "EndpointChanges",
+  "Raftoral__Engine__EndpointChanges",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__EndpointChanges),
+  5,
+  raftoral__engine__endpoint_changes__field_descriptors,
+  raftoral__engine__endpoint_changes__field_indices_by_name,
+  1,  raftoral__engine__endpoint_changes__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__endpoint_changes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__engine__end_nexus_attempt__field_descriptors[6] =
 {
   {
@@ -792,7 +927,7 @@ const ProtobufCMessageDescriptor raftoral__engine__end_nexus_attempt__descriptor
   (ProtobufCMessageInit) raftoral__engine__end_nexus_attempt__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__complete_operation__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__engine__complete_operation__field_descriptors[3] =
 {
   {
     "token",
@@ -818,15 +953,28 @@ static const ProtobufCFieldDescriptor raftoral__engine__complete_operation__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "delivery_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__CompleteOperation, delivery_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__complete_operation__field_indices_by_name[] = {
+  2,   /* field[2] = delivery_id */
   1,   /* field[1] = outcome */
   0,   /* field[0] = token */
 };
 static const ProtobufCIntRange raftoral__engine__complete_operation__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__complete_operation__descriptor =
 {
@@ -836,7 +984,7 @@ const ProtobufCMessageDescriptor raftoral__engine__complete_operation__descripto
   "Raftoral__Engine__CompleteOperation",
   "raftoral.engine",
   sizeof(Raftoral__Engine__CompleteOperation),
-  2,
+  3,
   raftoral__engine__complete_operation__field_descriptors,
   raftoral__engine__complete_operation__field_indices_by_name,
   1,  raftoral__engine__complete_operation__number_ranges,
@@ -1371,7 +1519,7 @@ const ProtobufCMessageDescriptor raftoral__engine__operation_reference__descript
   (ProtobufCMessageInit) raftoral__engine__operation_reference__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_callback__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_callback__field_descriptors[12] =
 {
   {
     "callback",
@@ -1505,6 +1653,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_callback__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_remote",
+    220,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingCallback, is_remote),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_callback__field_indices_by_name[] = {
   4,   /* field[4] = attempts */
@@ -1513,18 +1673,20 @@ static const unsigned raftoral__engine__pending_callback__field_indices_by_name[
   5,   /* field[5] = caller */
   6,   /* field[6] = is_attached */
   10,   /* field[10] = is_dismissed */
+  11,   /* field[11] = is_remote */
   9,   /* field[9] = outcome_event_id */
   2,   /* field[2] = registered_milliseconds */
   1,   /* field[1] = request_id */
   3,   /* field[3] = state */
   8,   /* field[8] = update_id */
 };
-static const ProtobufCIntRange raftoral__engine__pending_callback__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_callback__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 95, 8 },
   { 150, 10 },
-  { 0, 11 }
+  { 220, 11 },
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_callback__descriptor =
 {
@@ -1534,10 +1696,10 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_callback__descriptor 
   "Raftoral__Engine__PendingCallback",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingCallback),
-  11,
+  12,
   raftoral__engine__pending_callback__field_descriptors,
   raftoral__engine__pending_callback__field_indices_by_name,
-  3,  raftoral__engine__pending_callback__number_ranges,
+  4,  raftoral__engine__pending_callback__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_callback__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -97,6 +97,192 @@ void   raftoral__run_nexus_task_response__free_unpacked
   assert(message->base.descriptor == &raftoral__run_nexus_task_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__complete_nexus_operation_request__init
+                     (Raftoral__CompleteNexusOperationRequest         *message)
+{
+  static const Raftoral__CompleteNexusOperationRequest init_value = RAFTORAL__COMPLETE_NEXUS_OPERATION_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__complete_nexus_operation_request__get_packed_size
+                     (const Raftoral__CompleteNexusOperationRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__complete_nexus_operation_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__complete_nexus_operation_request__pack
+                     (const Raftoral__CompleteNexusOperationRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__complete_nexus_operation_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__complete_nexus_operation_request__pack_to_buffer
+                     (const Raftoral__CompleteNexusOperationRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__complete_nexus_operation_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__CompleteNexusOperationRequest *
+       raftoral__complete_nexus_operation_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__CompleteNexusOperationRequest *)
+     protobuf_c_message_unpack (&raftoral__complete_nexus_operation_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__complete_nexus_operation_request__free_unpacked
+                     (Raftoral__CompleteNexusOperationRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__complete_nexus_operation_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__complete_nexus_operation_response__init
+                     (Raftoral__CompleteNexusOperationResponse         *message)
+{
+  static const Raftoral__CompleteNexusOperationResponse init_value = RAFTORAL__COMPLETE_NEXUS_OPERATION_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__complete_nexus_operation_response__get_packed_size
+                     (const Raftoral__CompleteNexusOperationResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__complete_nexus_operation_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__complete_nexus_operation_response__pack
+                     (const Raftoral__CompleteNexusOperationResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__complete_nexus_operation_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__complete_nexus_operation_response__pack_to_buffer
+                     (const Raftoral__CompleteNexusOperationResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__complete_nexus_operation_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__CompleteNexusOperationResponse *
+       raftoral__complete_nexus_operation_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__CompleteNexusOperationResponse *)
+     protobuf_c_message_unpack (&raftoral__complete_nexus_operation_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__complete_nexus_operation_response__free_unpacked
+                     (Raftoral__CompleteNexusOperationResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__complete_nexus_operation_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__sync_registry_request__init
+                     (Raftoral__SyncRegistryRequest         *message)
+{
+  static const Raftoral__SyncRegistryRequest init_value = RAFTORAL__SYNC_REGISTRY_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__sync_registry_request__get_packed_size
+                     (const Raftoral__SyncRegistryRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__sync_registry_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__sync_registry_request__pack
+                     (const Raftoral__SyncRegistryRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__sync_registry_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__sync_registry_request__pack_to_buffer
+                     (const Raftoral__SyncRegistryRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__sync_registry_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SyncRegistryRequest *
+       raftoral__sync_registry_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SyncRegistryRequest *)
+     protobuf_c_message_unpack (&raftoral__sync_registry_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__sync_registry_request__free_unpacked
+                     (Raftoral__SyncRegistryRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__sync_registry_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__sync_registry_response__endpoint_digests_entry__init
+                     (Raftoral__SyncRegistryResponse__EndpointDigestsEntry         *message)
+{
+  static const Raftoral__SyncRegistryResponse__EndpointDigestsEntry init_value = RAFTORAL__SYNC_REGISTRY_RESPONSE__ENDPOINT_DIGESTS_ENTRY__INIT;
+  *message = init_value;
+}
+void   raftoral__sync_registry_response__init
+                     (Raftoral__SyncRegistryResponse         *message)
+{
+  static const Raftoral__SyncRegistryResponse init_value = RAFTORAL__SYNC_REGISTRY_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__sync_registry_response__get_packed_size
+                     (const Raftoral__SyncRegistryResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__sync_registry_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__sync_registry_response__pack
+                     (const Raftoral__SyncRegistryResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__sync_registry_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__sync_registry_response__pack_to_buffer
+                     (const Raftoral__SyncRegistryResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__sync_registry_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SyncRegistryResponse *
+       raftoral__sync_registry_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SyncRegistryResponse *)
+     protobuf_c_message_unpack (&raftoral__sync_registry_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__sync_registry_response__free_unpacked
+                     (Raftoral__SyncRegistryResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__sync_registry_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__forwarded_call__init
                      (Raftoral__ForwardedCall         *message)
 {
@@ -5308,7 +5494,7 @@ void   raftoral__end_backup_response__free_unpacked
   assert(message->base.descriptor == &raftoral__end_backup_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__run_nexus_task_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__run_nexus_task_request__field_descriptors[5] =
 {
   {
     "target_namespace",
@@ -5358,17 +5544,30 @@ static const ProtobufCFieldDescriptor raftoral__run_nexus_task_request__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "wait_milliseconds",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunNexusTaskRequest, wait_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__run_nexus_task_request__field_indices_by_name[] = {
   2,   /* field[2] = request */
   0,   /* field[0] = target_namespace */
   1,   /* field[1] = task_queue */
   3,   /* field[3] = timeout_milliseconds */
+  4,   /* field[4] = wait_milliseconds */
 };
 static const ProtobufCIntRange raftoral__run_nexus_task_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__run_nexus_task_request__descriptor =
 {
@@ -5378,14 +5577,14 @@ const ProtobufCMessageDescriptor raftoral__run_nexus_task_request__descriptor =
   "Raftoral__RunNexusTaskRequest",
   "raftoral",
   sizeof(Raftoral__RunNexusTaskRequest),
-  4,
+  5,
   raftoral__run_nexus_task_request__field_descriptors,
   raftoral__run_nexus_task_request__field_indices_by_name,
   1,  raftoral__run_nexus_task_request__number_ranges,
   (ProtobufCMessageInit) raftoral__run_nexus_task_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__run_nexus_task_response__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__run_nexus_task_response__field_descriptors[2] =
 {
   {
     "outcome",
@@ -5399,14 +5598,27 @@ static const ProtobufCFieldDescriptor raftoral__run_nexus_task_response__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_untaken",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunNexusTaskResponse, is_untaken),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__run_nexus_task_response__field_indices_by_name[] = {
+  1,   /* field[1] = is_untaken */
   0,   /* field[0] = outcome */
 };
 static const ProtobufCIntRange raftoral__run_nexus_task_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raftoral__run_nexus_task_response__descriptor =
 {
@@ -5416,11 +5628,370 @@ const ProtobufCMessageDescriptor raftoral__run_nexus_task_response__descriptor =
   "Raftoral__RunNexusTaskResponse",
   "raftoral",
   sizeof(Raftoral__RunNexusTaskResponse),
-  1,
+  2,
   raftoral__run_nexus_task_response__field_descriptors,
   raftoral__run_nexus_task_response__field_indices_by_name,
   1,  raftoral__run_nexus_task_response__number_ranges,
   (ProtobufCMessageInit) raftoral__run_nexus_task_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__complete_nexus_operation_request__field_descriptors[4] =
+{
+  {
+    "token",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CompleteNexusOperationRequest, token),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "outcome",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CompleteNexusOperationRequest, outcome),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delivery_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CompleteNexusOperationRequest, delivery_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "only_checks_token",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CompleteNexusOperationRequest, only_checks_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__complete_nexus_operation_request__field_indices_by_name[] = {
+  2,   /* field[2] = delivery_id */
+  3,   /* field[3] = only_checks_token */
+  1,   /* field[1] = outcome */
+  0,   /* field[0] = token */
+};
+static const ProtobufCIntRange raftoral__complete_nexus_operation_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__complete_nexus_operation_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.CompleteNexusOperationRequest",
+  "CompleteNexusOperationRequest",
+  "Raftoral__CompleteNexusOperationRequest",
+  "raftoral",
+  sizeof(Raftoral__CompleteNexusOperationRequest),
+  4,
+  raftoral__complete_nexus_operation_request__field_descriptors,
+  raftoral__complete_nexus_operation_request__field_indices_by_name,
+  1,  raftoral__complete_nexus_operation_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__complete_nexus_operation_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__complete_nexus_operation_response__field_descriptors[1] =
+{
+  {
+    "caller_namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CompleteNexusOperationResponse, caller_namespace),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__complete_nexus_operation_response__field_indices_by_name[] = {
+  0,   /* field[0] = caller_namespace */
+};
+static const ProtobufCIntRange raftoral__complete_nexus_operation_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__complete_nexus_operation_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.CompleteNexusOperationResponse",
+  "CompleteNexusOperationResponse",
+  "Raftoral__CompleteNexusOperationResponse",
+  "raftoral",
+  sizeof(Raftoral__CompleteNexusOperationResponse),
+  1,
+  raftoral__complete_nexus_operation_response__field_descriptors,
+  raftoral__complete_nexus_operation_response__field_indices_by_name,
+  1,  raftoral__complete_nexus_operation_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__complete_nexus_operation_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__sync_registry_request__field_descriptors[5] =
+{
+  {
+    "change",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncRegistryRequest, change),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deleted_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncRegistryRequest, deleted_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "asked_ids",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__SyncRegistryRequest, n_asked_ids),
+    offsetof(Raftoral__SyncRegistryRequest, asked_ids),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "compares_endpoints",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncRegistryRequest, compares_endpoints),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "endpoint_digest",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncRegistryRequest, endpoint_digest),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__sync_registry_request__field_indices_by_name[] = {
+  2,   /* field[2] = asked_ids */
+  0,   /* field[0] = change */
+  3,   /* field[3] = compares_endpoints */
+  1,   /* field[1] = deleted_id */
+  4,   /* field[4] = endpoint_digest */
+};
+static const ProtobufCIntRange raftoral__sync_registry_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__sync_registry_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SyncRegistryRequest",
+  "SyncRegistryRequest",
+  "Raftoral__SyncRegistryRequest",
+  "raftoral",
+  sizeof(Raftoral__SyncRegistryRequest),
+  5,
+  raftoral__sync_registry_request__field_descriptors,
+  raftoral__sync_registry_request__field_indices_by_name,
+  1,  raftoral__sync_registry_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__sync_registry_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__sync_registry_response__endpoint_digests_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncRegistryResponse__EndpointDigestsEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncRegistryResponse__EndpointDigestsEntry, value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__sync_registry_response__endpoint_digests_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raftoral__sync_registry_response__endpoint_digests_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__sync_registry_response__endpoint_digests_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SyncRegistryResponse.EndpointDigestsEntry",
+  "EndpointDigestsEntry",
+  "Raftoral__SyncRegistryResponse__EndpointDigestsEntry",
+  "raftoral",
+  sizeof(Raftoral__SyncRegistryResponse__EndpointDigestsEntry),
+  2,
+  raftoral__sync_registry_response__endpoint_digests_entry__field_descriptors,
+  raftoral__sync_registry_response__endpoint_digests_entry__field_indices_by_name,
+  1,  raftoral__sync_registry_response__endpoint_digests_entry__number_ranges,
+  (ProtobufCMessageInit) raftoral__sync_registry_response__endpoint_digests_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__sync_registry_response__field_descriptors[6] =
+{
+  {
+    "records",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Raftoral__SyncRegistryResponse, n_records),
+    offsetof(Raftoral__SyncRegistryResponse, records),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_deleted",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncRegistryResponse, has_deleted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "highest_number",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncRegistryResponse, highest_number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "plan_group_id",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncRegistryResponse, plan_group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "endpoint_digest",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncRegistryResponse, endpoint_digest),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "endpoint_digests",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__SyncRegistryResponse, n_endpoint_digests),
+    offsetof(Raftoral__SyncRegistryResponse, endpoint_digests),
+    &raftoral__sync_registry_response__endpoint_digests_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__sync_registry_response__field_indices_by_name[] = {
+  4,   /* field[4] = endpoint_digest */
+  5,   /* field[5] = endpoint_digests */
+  1,   /* field[1] = has_deleted */
+  2,   /* field[2] = highest_number */
+  3,   /* field[3] = plan_group_id */
+  0,   /* field[0] = records */
+};
+static const ProtobufCIntRange raftoral__sync_registry_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__sync_registry_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SyncRegistryResponse",
+  "SyncRegistryResponse",
+  "Raftoral__SyncRegistryResponse",
+  "raftoral",
+  sizeof(Raftoral__SyncRegistryResponse),
+  6,
+  raftoral__sync_registry_response__field_descriptors,
+  raftoral__sync_registry_response__field_indices_by_name,
+  1,  raftoral__sync_registry_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__sync_registry_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__forwarded_call__field_descriptors[5] =
@@ -14948,7 +15519,7 @@ const ProtobufCEnumDescriptor raftoral__id_conflict__descriptor =
   raftoral__id_conflict__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[13] =
+static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[15] =
 {
   { "SendMessage", &raftoral__raft_message__descriptor, &raftoral__message_response__descriptor },
   { "Discover", &raftoral__discovery_request__descriptor, &raftoral__discovery_response__descriptor },
@@ -14963,8 +15534,11 @@ static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptor
   { "FindTask", &raftoral__find_task_request__descriptor, &raftoral__find_task_response__descriptor },
   { "FailRefusedTask", &raftoral__fail_refused_task_request__descriptor, &raftoral__message_response__descriptor },
   { "RunNexusTask", &raftoral__run_nexus_task_request__descriptor, &raftoral__run_nexus_task_response__descriptor },
+  { "CompleteNexusOperation", &raftoral__complete_nexus_operation_request__descriptor, &raftoral__complete_nexus_operation_response__descriptor },
+  { "SyncRegistry", &raftoral__sync_registry_request__descriptor, &raftoral__sync_registry_response__descriptor },
 };
 const unsigned raftoral__raft_service__method_indices_by_name[] = {
+  13,        /* CompleteNexusOperation */
   1,        /* Discover */
   11,        /* FailRefusedTask */
   10,        /* FindTask */
@@ -14977,7 +15551,8 @@ const unsigned raftoral__raft_service__method_indices_by_name[] = {
   7,        /* ReportInstances */
   12,        /* RunNexusTask */
   0,        /* SendMessage */
-  3         /* StreamMessages */
+  3,        /* StreamMessages */
+  14         /* SyncRegistry */
 };
 const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
 {
@@ -14986,7 +15561,7 @@ const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
   "RaftService",
   "Raftoral__RaftService",
   "raftoral",
-  13,
+  15,
   raftoral__raft_service__method_descriptors,
   raftoral__raft_service__method_indices_by_name
 };
@@ -15093,6 +15668,22 @@ void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
   service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__raft_service__complete_nexus_operation(ProtobufCService *service,
+                                                      const Raftoral__CompleteNexusOperationRequest *input,
+                                                      Raftoral__CompleteNexusOperationResponse_Closure closure,
+                                                      void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__raft_service__sync_registry(ProtobufCService *service,
+                                           const Raftoral__SyncRegistryRequest *input,
+                                           Raftoral__SyncRegistryResponse_Closure closure,
+                                           void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                    Raftoral__RaftService_ServiceDestroy destroy)

@@ -15,6 +15,7 @@ package enum AllEngineMessages {
         JournalNote.self,
         RunTransfer.self,
         ImportContent.self,
+        EndpointChanges.self,
         NexusOutcome.self,
         NexusAttempts.self,
         PendingOperation.self,

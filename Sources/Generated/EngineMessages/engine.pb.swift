@@ -88,6 +88,33 @@ public enum LoanStep: ProtobufEnum {
     }
 }
 
+/// What the leader of group 1 has yet to carry to the group of a stub.
+public enum StubTask: ProtobufEnum {
+    case nothing
+    case creation
+    case deletion
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .nothing
+        case 1: self = .creation
+        case 2: self = .deletion
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .nothing: 0
+        case .creation: 1
+        case .deletion: 2
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 /// How an attempt of an activity ended, as its worker says.
 public enum ActivityOutcome: ProtobufEnum {
     case completed
@@ -193,6 +220,8 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case completeOperation(ExecutionCommand.CompleteOperation)
     /// This one from protocol level 8 on.
     case resendCallbacks(ExecutionCommand.ResendCallbacks)
+    /// This one, too.
+    case changeRegistry(ExecutionCommand.ChangeRegistry)
     /// Likewise.
     case startStandaloneActivity(ExecutionCommand.StartStandaloneActivity)
     /// Likewise.
@@ -308,6 +337,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 82: self = .endNexusAttempt(try FieldReader.present(raw.pointee.end_nexus_attempt, "raftoral.engine.ExecutionCommand.end_nexus_attempt"))
         case 83: self = .completeOperation(try FieldReader.present(raw.pointee.complete_operation, "raftoral.engine.ExecutionCommand.complete_operation"))
         case 150: self = .resendCallbacks(try FieldReader.present(raw.pointee.resend_callbacks, "raftoral.engine.ExecutionCommand.resend_callbacks"))
+        case 220: self = .changeRegistry(try FieldReader.present(raw.pointee.change_registry, "raftoral.engine.ExecutionCommand.change_registry"))
         case 70: self = .startStandaloneActivity(try FieldReader.present(raw.pointee.start_standalone_activity, "raftoral.engine.ExecutionCommand.start_standalone_activity"))
         case 71: self = .cancelStandaloneActivity(try FieldReader.present(raw.pointee.cancel_standalone_activity, "raftoral.engine.ExecutionCommand.cancel_standalone_activity"))
         case 72: self = .terminateStandaloneActivity(try FieldReader.present(raw.pointee.terminate_standalone_activity, "raftoral.engine.ExecutionCommand.terminate_standalone_activity"))
@@ -340,6 +370,7 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .changeRegistry(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(220, since: mark) }
         case .endSplit(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(211, since: mark) }
         case .split(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(210, since: mark) }
         case .expireRuns(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(200, since: mark) }
@@ -1041,6 +1072,8 @@ public struct NamespaceRecord: ComparedByEncoding {
     public var journal: Optional<ImportJournal>
     /// Runs that ended before had expired when the retention was last changed.
     public var expiredMilliseconds: Int64
+    /// From protocol level 8 on.
+    public var stubTask: StubTask
     public var searchAttributes: [String: Temporal.IndexedValueType]
     /// In the order of their kinds and names.
     public var queues: [QueueSettings]
@@ -1052,7 +1085,7 @@ public struct NamespaceRecord: ComparedByEncoding {
     /// Not 0: a stub in group 1. The namespace went to this group, and may have moved on.
     public var groupID: GroupID
 
-    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], reportedByteCount: Int64 = 0, groupID: GroupID = 0) {
+    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, stubTask: StubTask = .nothing, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], reportedByteCount: Int64 = 0, groupID: GroupID = 0) {
         self.number = number
         self.name = name
         self.id = id
@@ -1063,6 +1096,7 @@ public struct NamespaceRecord: ComparedByEncoding {
         self.retentionMilliseconds = retentionMilliseconds
         self.journal = journal
         self.expiredMilliseconds = expiredMilliseconds
+        self.stubTask = stubTask
         self.searchAttributes = searchAttributes
         self.queues = queues
         self.coldBox = coldBox
@@ -1103,6 +1137,7 @@ extension NamespaceRecord: ProtobufMessage {
             retentionMilliseconds: raw.pointee.retention_milliseconds,
             journal: try FieldReader.message(raw.pointee.journal),
             expiredMilliseconds: raw.pointee.expired_milliseconds,
+            stubTask: StubTask(rawValue: Int32(truncatingIfNeeded: raw.pointee.stub_task.rawValue)),
             searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.search_attributes"), Temporal.IndexedValueType(rawValue: Int32(truncatingIfNeeded: entry.pointee.value.rawValue))) },
             queues: try FieldReader.list(raw.pointee.n_queues, raw.pointee.queues) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.NamespaceRecord.queues") },
             coldBox: try ColdBox.load(raw),
@@ -1113,6 +1148,7 @@ extension NamespaceRecord: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.stubTask.rawValue != 0 { writer.varint(220, UInt64(truncatingIfNeeded: self.stubTask.rawValue)) }
         if self.groupID.rawValue != 0 { writer.varint(210, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
         switch self.coldBox {
         case .coldStorage(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(200, since: mark) }
@@ -2070,9 +2106,16 @@ extension ExecutionCommand {
     public struct RegisterNamespace: Equatable, Sendable {
         /// Without a number.
         public var record: NamespaceRecord
+        /// Only in a cluster with several groups.
+        /// not 0: group 1 keeps a stub, and this group gets the namespace.
+        public var groupID: GroupID
+        /// Of the numbers that other groups have, which a recovered group 1 may have forgotten.
+        public var highestKnown: UInt32
 
-        public init(record: NamespaceRecord) {
+        public init(record: NamespaceRecord, groupID: GroupID = 0, highestKnown: UInt32 = 0) {
             self.record = record
+            self.groupID = groupID
+            self.highestKnown = highestKnown
         }
     }
 }
@@ -2083,12 +2126,82 @@ extension ExecutionCommand.RegisterNamespace: ProtobufMapped {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            record: try FieldReader.messageOrBlank(raw.pointee.record))
+            record: try FieldReader.messageOrBlank(raw.pointee.record),
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.engine.RegisterNamespace.group_id"),
+            highestKnown: raw.pointee.highest_known)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.highestKnown != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.highestKnown)) }
+        if self.groupID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
         do { let mark = writer.count; self.record.write(to: &writer); writer.header(1, since: mark) }
+    }
+}
+
+extension ExecutionCommand {
+    /// A step by which group 1, the registry of namespaces and Nexus endpoints, and another group come to agree.
+    public struct ChangeRegistry: Equatable, Sendable {
+        public var step: Optional<Step>
+
+        public init(step: Step? = nil) {
+            self.step = step
+        }
+    }
+}
+
+extension ExecutionCommand.ChangeRegistry {
+    public enum Step: Equatable, Sendable {
+        /// In another group.
+        /// has no effect unless the number is above all that the group has seen.
+        case adopt(NamespaceRecord)
+        case copyEndpoints(EndpointChanges)
+        /// In group 1. Of a stub that exists, only the number and the id count.
+        /// its group has answered.
+        case settleStub(NamespaceRecord)
+        /// Its group is to delete the namespace.
+        case doomStub(NamespaceRecord)
+        /// No group has the namespace.
+        case removeStub(NamespaceRecord)
+        /// A recovery of group 1 has lost it.
+        case restoreStub(NamespaceRecord)
+    }
+}
+
+extension ExecutionCommand.ChangeRegistry: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ChangeRegistry
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__change_registry__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            step: try Step.load(raw))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        switch self.step {
+        case .restoreStub(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) }
+        case .removeStub(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) }
+        case .doomStub(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) }
+        case .settleStub(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) }
+        case .copyEndpoints(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
+        case .adopt(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }
+        default: break
+        }
+    }
+}
+
+extension ExecutionCommand.ChangeRegistry.Step {
+    static func load(_ raw: UnsafeMutablePointer<ExecutionCommand.ChangeRegistry.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.step_case.rawValue {
+        case 1: .adopt(try FieldReader.present(raw.pointee.adopt, "raftoral.engine.ChangeRegistry.adopt"))
+        case 2: .copyEndpoints(try FieldReader.present(raw.pointee.copy_endpoints, "raftoral.engine.ChangeRegistry.copy_endpoints"))
+        case 3: .settleStub(try FieldReader.present(raw.pointee.settle_stub, "raftoral.engine.ChangeRegistry.settle_stub"))
+        case 4: .doomStub(try FieldReader.present(raw.pointee.doom_stub, "raftoral.engine.ChangeRegistry.doom_stub"))
+        case 5: .removeStub(try FieldReader.present(raw.pointee.remove_stub, "raftoral.engine.ChangeRegistry.remove_stub"))
+        case 6: .restoreStub(try FieldReader.present(raw.pointee.restore_stub, "raftoral.engine.ChangeRegistry.restore_stub"))
+        default: nil
+        }
     }
 }
 
@@ -3482,13 +3595,15 @@ public struct ExecutionState: ComparedByEncoding {
     public var operations: [PendingOperation]
     /// Each keeps its place.
     public var callbacks: [PendingCallback]
+    /// The last completions from other groups that its chain has taken.
+    public var takenDeliveries: [Int64]
     public var standalone: Optional<Standalone>
     /// How often entries have changed the run.
     public var transitionCount: Int64
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -3548,6 +3663,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.pauses = pauses
         self.operations = operations
         self.callbacks = callbacks
+        self.takenDeliveries = takenDeliveries
         self.standalone = standalone
         self.transitionCount = transitionCount
         self.buildPlace = buildPlace
@@ -3647,6 +3763,7 @@ extension ExecutionState: ProtobufMessage {
             pauses: try FieldReader.list(raw.pointee.n_pauses, raw.pointee.pauses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.pauses") },
             operations: try FieldReader.list(raw.pointee.n_operations, raw.pointee.operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.operations") },
             callbacks: try FieldReader.list(raw.pointee.n_callbacks, raw.pointee.callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.callbacks") },
+            takenDeliveries: FieldReader.numbers(raw.pointee.n_taken_deliveries, raw.pointee.taken_deliveries),
             standalone: try Standalone.load(raw),
             transitionCount: raw.pointee.transition_count,
             buildPlace: raw.pointee.build_place)
@@ -3654,6 +3771,7 @@ extension ExecutionState: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.takenDeliveries.isEmpty { let mark = writer.count; for element in self.takenDeliveries.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(220, since: mark) }
         if self.groupID.rawValue != 0 { writer.varint(210, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
         if let value = self.transfer { do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) } }
         switch self.limitsBox {

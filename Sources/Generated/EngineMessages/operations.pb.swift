@@ -119,6 +119,56 @@ extension ExecutionCommand.DeleteEndpoint: ProtobufMapped {
     }
 }
 
+/// Brings a group's copy of the endpoints nearer to those of group 1. From protocol level 8 on.
+public struct EndpointChanges: ComparedByEncoding {
+    /// Of the copy that the changes were made for; any other copy stays as it is.
+    public var baseDigest: UInt64
+    public var removedIDs: [String]
+    public var endpoints: [Temporal.Endpoint]
+    public var keyLow: UInt64
+    public var keyHigh: UInt64
+
+    public init(baseDigest: UInt64 = 0, removedIDs: [String] = [], endpoints: [Temporal.Endpoint] = [], keyLow: UInt64 = 0, keyHigh: UInt64 = 0) {
+        self.baseDigest = baseDigest
+        self.removedIDs = removedIDs
+        self.endpoints = endpoints
+        self.keyLow = keyLow
+        self.keyHigh = keyHigh
+    }
+}
+
+extension EndpointChanges: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__EndpointChanges
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__endpoint_changes__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.EndpointChanges" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__endpoint_changes__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            baseDigest: raw.pointee.base_digest,
+            removedIDs: try FieldReader.list(raw.pointee.n_removed_ids, raw.pointee.removed_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.EndpointChanges.removed_ids") },
+            endpoints: try FieldReader.list(raw.pointee.n_endpoints, raw.pointee.endpoints) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.EndpointChanges.endpoints") },
+            keyLow: raw.pointee.key_low,
+            keyHigh: raw.pointee.key_high)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.keyHigh != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.keyHigh)) }
+        if self.keyLow != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.keyLow)) }
+        for element in self.endpoints.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        for element in self.removedIDs.reversed() { writer.text(2, element) }
+        if self.baseDigest != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.baseDigest)) }
+    }
+}
+
 extension ExecutionCommand {
     /// What the leader has learned from an attempt to start or to cancel an operation. The beginning of an attempt is not logged.
     public struct EndNexusAttempt: Equatable, Sendable {
@@ -172,10 +222,13 @@ extension ExecutionCommand {
     public struct CompleteOperation: Equatable, Sendable {
         public var token: String
         public var outcome: NexusOutcome
+        /// Not 0: another group repeats the completion under this id until it is answered.
+        public var deliveryID: Int64
 
-        public init(token: String = "", outcome: NexusOutcome) {
+        public init(token: String = "", outcome: NexusOutcome, deliveryID: Int64 = 0) {
             self.token = token
             self.outcome = outcome
+            self.deliveryID = deliveryID
         }
     }
 }
@@ -187,11 +240,13 @@ extension ExecutionCommand.CompleteOperation: ProtobufMapped {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             token: try FieldReader.text(raw.pointee.token, "raftoral.engine.CompleteOperation.token"),
-            outcome: try FieldReader.messageOrBlank(raw.pointee.outcome))
+            outcome: try FieldReader.messageOrBlank(raw.pointee.outcome),
+            deliveryID: raw.pointee.delivery_id)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.deliveryID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.deliveryID)) }
         do { let mark = writer.count; self.outcome.write(to: &writer); writer.header(2, since: mark) }
         if !self.token.isEmpty { writer.text(1, self.token) }
     }
@@ -513,8 +568,10 @@ public struct PendingCallback: ComparedByEncoding {
     public var outcomeEventID: Int64
     /// It was given up, and an operator has accepted that.
     public var isDismissed: Bool
+    /// Its group did not own the caller, so it has attempts instead of a message.
+    public var isRemote: Bool
 
-    public init(callback: Temporal.Callback, requestID: String = "", registeredMilliseconds: Int64 = 0, state: Temporal.CallbackState = .unspecified, attempts: NexusAttempts, caller: OperationReference? = nil, isAttached: Bool = false, byteCount: Int64 = 0, updateID: String = "", outcomeEventID: Int64 = 0, isDismissed: Bool = false) {
+    public init(callback: Temporal.Callback, requestID: String = "", registeredMilliseconds: Int64 = 0, state: Temporal.CallbackState = .unspecified, attempts: NexusAttempts, caller: OperationReference? = nil, isAttached: Bool = false, byteCount: Int64 = 0, updateID: String = "", outcomeEventID: Int64 = 0, isDismissed: Bool = false, isRemote: Bool = false) {
         self.callback = callback
         self.requestID = requestID
         self.registeredMilliseconds = registeredMilliseconds
@@ -526,6 +583,7 @@ public struct PendingCallback: ComparedByEncoding {
         self.updateID = updateID
         self.outcomeEventID = outcomeEventID
         self.isDismissed = isDismissed
+        self.isRemote = isRemote
     }
 }
 
@@ -554,11 +612,13 @@ extension PendingCallback: ProtobufMessage {
             byteCount: raw.pointee.byte_count,
             updateID: try FieldReader.text(raw.pointee.update_id, "raftoral.engine.PendingCallback.update_id"),
             outcomeEventID: raw.pointee.outcome_event_id,
-            isDismissed: raw.pointee.is_dismissed != 0)
+            isDismissed: raw.pointee.is_dismissed != 0,
+            isRemote: raw.pointee.is_remote != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isRemote { writer.varint(220, self.isRemote ? 1 : 0) }
         if self.isDismissed { writer.varint(150, self.isDismissed ? 1 : 0) }
         if self.outcomeEventID != 0 { writer.varint(96, UInt64(truncatingIfNeeded: self.outcomeEventID)) }
         if !self.updateID.isEmpty { writer.text(95, self.updateID) }

@@ -18,6 +18,8 @@ extension Method {
         Method("/raftoral.RaftService/FindTask", role: .peer, audit: .none, size: .peer),
         Method("/raftoral.RaftService/FailRefusedTask", role: .peer, audit: .none, group: .namespace, size: .peer, target: "namespace=1"),
         Method("/raftoral.RaftService/RunNexusTask", role: .peer, audit: .none, level: 7, node: .leader, size: .peer, target: "taskQueue=2"),
+        Method("/raftoral.RaftService/CompleteNexusOperation", role: .peer, audit: .none, level: 8, size: .peer),
+        Method("/raftoral.RaftService/SyncRegistry", role: .peer, audit: .none, level: 8, size: .peer),
         Method("/raftoral.WorkflowService/StartWorkflow", role: .operator_, audit: .change, namespace: .existing, needsRuns: true, whenUnready: .leaves, target: "namespace=6 workflowId=1 workflowType=2", answeredTarget: "workflowId=1 runId=130 runId=2"),
         Method("/raftoral.WorkflowService/GetWorkflowResult", role: .reader, audit: .none, namespace: .existing, needsRuns: true, whenUnready: .fails, target: "namespace=3 workflowId=1 runId=130 runId=2"),
         Method("/raftoral.WorkflowService/DescribeWorkflow", role: .reader, audit: .none, namespace: .existing, needsRuns: true, whenUnready: .leaves, target: "namespace=4 workflowId=1 runId=130 runId=2"),

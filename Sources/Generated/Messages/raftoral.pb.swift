@@ -130,12 +130,15 @@ public struct RunNexusTaskRequest: WireMessage {
     /// Temporal.api.nexus.v1.Request.
     public var request: [UInt8]
     public var timeoutMilliseconds: Int64
+    /// Not 0: the request waits so long for a worker, and only then its timeout begins.
+    public var waitMilliseconds: Int64
 
-    public init(targetNamespace: String = "", taskQueue: String = "", request: [UInt8] = [], timeoutMilliseconds: Int64 = 0) {
+    public init(targetNamespace: String = "", taskQueue: String = "", request: [UInt8] = [], timeoutMilliseconds: Int64 = 0, waitMilliseconds: Int64 = 0) {
         self.targetNamespace = targetNamespace
         self.taskQueue = taskQueue
         self.request = request
         self.timeoutMilliseconds = timeoutMilliseconds
+        self.waitMilliseconds = waitMilliseconds
     }
 }
 
@@ -157,11 +160,13 @@ extension RunNexusTaskRequest: ProtobufMessage {
             targetNamespace: try FieldReader.text(raw.pointee.target_namespace, "raftoral.RunNexusTaskRequest.target_namespace"),
             taskQueue: try FieldReader.text(raw.pointee.task_queue, "raftoral.RunNexusTaskRequest.task_queue"),
             request: FieldReader.bytes(raw.pointee.request),
-            timeoutMilliseconds: raw.pointee.timeout_milliseconds)
+            timeoutMilliseconds: raw.pointee.timeout_milliseconds,
+            waitMilliseconds: raw.pointee.wait_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.waitMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.waitMilliseconds)) }
         if self.timeoutMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.timeoutMilliseconds)) }
         if !self.request.isEmpty { writer.bytes(3, self.request) }
         if !self.taskQueue.isEmpty { writer.text(2, self.taskQueue) }
@@ -172,9 +177,12 @@ extension RunNexusTaskRequest: ProtobufMessage {
 public struct RunNexusTaskResponse: WireMessage {
     /// Raftoral.engine.NexusOutcome.
     public var outcome: [UInt8]
+    /// No worker came within `wait_milliseconds`.
+    public var isUntaken: Bool
 
-    public init(outcome: [UInt8] = []) {
+    public init(outcome: [UInt8] = [], isUntaken: Bool = false) {
         self.outcome = outcome
+        self.isUntaken = isUntaken
     }
 }
 
@@ -193,12 +201,201 @@ extension RunNexusTaskResponse: ProtobufMessage {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            outcome: FieldReader.bytes(raw.pointee.outcome))
+            outcome: FieldReader.bytes(raw.pointee.outcome),
+            isUntaken: raw.pointee.is_untaken != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isUntaken { writer.varint(2, self.isUntaken ? 1 : 0) }
         if !self.outcome.isEmpty { writer.bytes(1, self.outcome) }
+    }
+}
+
+public struct CompleteNexusOperationRequest: WireMessage {
+    public var token: String
+    /// Raftoral.engine.NexusOutcome.
+    public var outcome: [UInt8]
+    /// The same in each repetition; 0 from a handler outside the cluster.
+    public var deliveryID: Int64
+    public var onlyChecksToken: Bool
+
+    public init(token: String = "", outcome: [UInt8] = [], deliveryID: Int64 = 0, onlyChecksToken: Bool = false) {
+        self.token = token
+        self.outcome = outcome
+        self.deliveryID = deliveryID
+        self.onlyChecksToken = onlyChecksToken
+    }
+}
+
+extension CompleteNexusOperationRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__CompleteNexusOperationRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__complete_nexus_operation_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.CompleteNexusOperationRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__complete_nexus_operation_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            token: try FieldReader.text(raw.pointee.token, "raftoral.CompleteNexusOperationRequest.token"),
+            outcome: FieldReader.bytes(raw.pointee.outcome),
+            deliveryID: raw.pointee.delivery_id,
+            onlyChecksToken: raw.pointee.only_checks_token != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.onlyChecksToken { writer.varint(4, self.onlyChecksToken ? 1 : 0) }
+        if self.deliveryID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.deliveryID)) }
+        if !self.outcome.isEmpty { writer.bytes(2, self.outcome) }
+        if !self.token.isEmpty { writer.text(1, self.token) }
+    }
+}
+
+public struct CompleteNexusOperationResponse: WireMessage {
+    public var callerNamespace: String
+
+    public init(callerNamespace: String = "") {
+        self.callerNamespace = callerNamespace
+    }
+}
+
+extension CompleteNexusOperationResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__CompleteNexusOperationResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__complete_nexus_operation_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.CompleteNexusOperationResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__complete_nexus_operation_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            callerNamespace: try FieldReader.text(raw.pointee.caller_namespace, "raftoral.CompleteNexusOperationResponse.caller_namespace"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.callerNamespace.isEmpty { writer.text(1, self.callerNamespace) }
+    }
+}
+
+public struct SyncRegistryRequest: WireMessage {
+    /// Raftoral.engine.ExecutionCommand with a ChangeRegistry; empty: none.
+    public var change: [UInt8]
+    /// Of a namespace to delete.
+    public var deletedID: String
+    /// Of namespaces whose records are wanted.
+    public var askedIDs: [String]
+    public var comparesEndpoints: Bool
+    /// Of group 1.
+    public var endpointDigest: UInt64
+
+    public init(change: [UInt8] = [], deletedID: String = "", askedIDs: [String] = [], comparesEndpoints: Bool = false, endpointDigest: UInt64 = 0) {
+        self.change = change
+        self.deletedID = deletedID
+        self.askedIDs = askedIDs
+        self.comparesEndpoints = comparesEndpoints
+        self.endpointDigest = endpointDigest
+    }
+}
+
+extension SyncRegistryRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__SyncRegistryRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__sync_registry_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SyncRegistryRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__sync_registry_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            change: FieldReader.bytes(raw.pointee.change),
+            deletedID: try FieldReader.text(raw.pointee.deleted_id, "raftoral.SyncRegistryRequest.deleted_id"),
+            askedIDs: try FieldReader.list(raw.pointee.n_asked_ids, raw.pointee.asked_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.SyncRegistryRequest.asked_ids") },
+            comparesEndpoints: raw.pointee.compares_endpoints != 0,
+            endpointDigest: raw.pointee.endpoint_digest)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.endpointDigest != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.endpointDigest)) }
+        if self.comparesEndpoints { writer.varint(4, self.comparesEndpoints ? 1 : 0) }
+        for element in self.askedIDs.reversed() { writer.text(3, element) }
+        if !self.deletedID.isEmpty { writer.text(2, self.deletedID) }
+        if !self.change.isEmpty { writer.bytes(1, self.change) }
+    }
+}
+
+/// What the group has afterwards.
+public struct SyncRegistryResponse: WireMessage {
+    /// Raftoral.engine.NamespaceRecord, also of frozen namespaces, with only what describes them.
+    public var records: [[UInt8]]
+    public var hasDeleted: Bool
+    /// Of all namespaces that the group has seen.
+    public var highestNumber: UInt32
+    /// Of its last split; 0: none.
+    public var planGroupID: GroupID
+    public var endpointDigest: UInt64
+    /// By id, if the request compares endpoints and the digests differ.
+    public var endpointDigests: [String: Int64]
+
+    public init(records: [[UInt8]] = [], hasDeleted: Bool = false, highestNumber: UInt32 = 0, planGroupID: GroupID = 0, endpointDigest: UInt64 = 0, endpointDigests: [String: Int64] = [:]) {
+        self.records = records
+        self.hasDeleted = hasDeleted
+        self.highestNumber = highestNumber
+        self.planGroupID = planGroupID
+        self.endpointDigest = endpointDigest
+        self.endpointDigests = endpointDigests
+    }
+}
+
+extension SyncRegistryResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__SyncRegistryResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__sync_registry_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SyncRegistryResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__sync_registry_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            records: try FieldReader.list(raw.pointee.n_records, raw.pointee.records) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            hasDeleted: raw.pointee.has_deleted != 0,
+            highestNumber: raw.pointee.highest_number,
+            planGroupID: try FieldReader.identifier(raw.pointee.plan_group_id, "raftoral.SyncRegistryResponse.plan_group_id"),
+            endpointDigest: raw.pointee.endpoint_digest,
+            endpointDigests: try FieldReader.map(raw.pointee.n_endpoint_digests, raw.pointee.endpoint_digests) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.SyncRegistryResponse.endpoint_digests"), entry.pointee.value) })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.endpointDigests.isEmpty { for (key, element) in FieldWriter.descending(self.endpointDigests) { let entry = writer.count; if element != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(6, since: entry) } }
+        if self.endpointDigest != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.endpointDigest)) }
+        if self.planGroupID.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.planGroupID.rawValue)) }
+        if self.highestNumber != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.highestNumber)) }
+        if self.hasDeleted { writer.varint(2, self.hasDeleted ? 1 : 0) }
+        for element in self.records.reversed() { writer.bytes(1, element) }
     }
 }
 
@@ -5484,6 +5681,8 @@ public enum RaftServicePath {
     public static let findTask = "/raftoral.RaftService/FindTask"
     public static let failRefusedTask = "/raftoral.RaftService/FailRefusedTask"
     public static let runNexusTask = "/raftoral.RaftService/RunNexusTask"
+    public static let completeNexusOperation = "/raftoral.RaftService/CompleteNexusOperation"
+    public static let syncRegistry = "/raftoral.RaftService/SyncRegistry"
 }
 
 extension RaftEnvelope: MethodRequest {
@@ -5545,6 +5744,16 @@ extension FailRefusedTaskRequest: MethodRequest {
 extension RunNexusTaskRequest: MethodRequest {
     package typealias Answer = RunNexusTaskResponse
     package static var methodPath: String { RaftServicePath.runNexusTask }
+}
+
+extension CompleteNexusOperationRequest: MethodRequest {
+    package typealias Answer = CompleteNexusOperationResponse
+    package static var methodPath: String { RaftServicePath.completeNexusOperation }
+}
+
+extension SyncRegistryRequest: MethodRequest {
+    package typealias Answer = SyncRegistryResponse
+    package static var methodPath: String { RaftServicePath.syncRegistry }
 }
 
 /// The paths of `raftoral.WorkflowService`.

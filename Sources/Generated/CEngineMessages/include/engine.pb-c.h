@@ -66,6 +66,7 @@ typedef struct Raftoral__Engine__StartBatch Raftoral__Engine__StartBatch;
 typedef struct Raftoral__Engine__BatchStep Raftoral__Engine__BatchStep;
 typedef struct Raftoral__Engine__EndBatch Raftoral__Engine__EndBatch;
 typedef struct Raftoral__Engine__RegisterNamespace Raftoral__Engine__RegisterNamespace;
+typedef struct Raftoral__Engine__ChangeRegistry Raftoral__Engine__ChangeRegistry;
 typedef struct Raftoral__Engine__UpdateNamespace Raftoral__Engine__UpdateNamespace;
 typedef struct Raftoral__Engine__UpdateNamespace__DataEntry Raftoral__Engine__UpdateNamespace__DataEntry;
 typedef struct Raftoral__Engine__LimitNamespace Raftoral__Engine__LimitNamespace;
@@ -152,6 +153,15 @@ typedef enum _Raftoral__Engine__LoanStep {
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__LOAN_STEP)
 } Raftoral__Engine__LoanStep;
 /*
+ * What the leader of group 1 has yet to carry to the group of a stub.
+ */
+typedef enum _Raftoral__Engine__StubTask {
+  RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_NOTHING = 0,
+  RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_CREATION = 1,
+  RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_DELETION = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__STUB_TASK)
+} Raftoral__Engine__StubTask;
+/*
  * How an attempt of an activity ended, as its worker says.
  */
 typedef enum _Raftoral__Engine__ActivityOutcome {
@@ -213,6 +223,7 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_NEXUS_ATTEMPT = 82,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_COMPLETE_OPERATION = 83,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RESEND_CALLBACKS = 150,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CHANGE_REGISTRY = 220,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_START_STANDALONE_ACTIVITY = 70,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CANCEL_STANDALONE_ACTIVITY = 71,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_TERMINATE_STANDALONE_ACTIVITY = 72,
@@ -379,6 +390,10 @@ struct  Raftoral__Engine__ExecutionCommand
      * this one from protocol level 8 on
      */
     Raftoral__Engine__ResendCallbacks *resend_callbacks;
+    /*
+     * this one, too
+     */
+    Raftoral__Engine__ChangeRegistry *change_registry;
     /*
      * likewise
      */
@@ -856,6 +871,10 @@ struct  Raftoral__Engine__NamespaceRecord
    * runs that ended before had expired when the retention was last changed
    */
   int64_t expired_milliseconds;
+  /*
+   * from protocol level 8 on
+   */
+  Raftoral__Engine__StubTask stub_task;
   size_t n_search_attributes;
   Raftoral__Engine__NamespaceRecord__SearchAttributesEntry **search_attributes;
   /*
@@ -883,7 +902,7 @@ struct  Raftoral__Engine__NamespaceRecord
 };
 #define RAFTORAL__ENGINE__NAMESPACE_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__namespace_record__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_NOTHING, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
 
 
 /*
@@ -1345,10 +1364,74 @@ struct  Raftoral__Engine__RegisterNamespace
    * without a number
    */
   Raftoral__Engine__NamespaceRecord *record;
+  /*
+   * Only in a cluster with several groups.
+   */
+  /*
+   * not 0: group 1 keeps a stub, and this group gets the namespace
+   */
+  uint64_t group_id;
+  /*
+   * of the numbers that other groups have, which a recovered group 1 may have forgotten
+   */
+  uint32_t highest_known;
 };
 #define RAFTORAL__ENGINE__REGISTER_NAMESPACE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__register_namespace__descriptor) \
-    , NULL }
+    , NULL, 0, 0 }
+
+
+typedef enum {
+  RAFTORAL__ENGINE__CHANGE_REGISTRY__STEP__NOT_SET = 0,
+  RAFTORAL__ENGINE__CHANGE_REGISTRY__STEP_ADOPT = 1,
+  RAFTORAL__ENGINE__CHANGE_REGISTRY__STEP_COPY_ENDPOINTS = 2,
+  RAFTORAL__ENGINE__CHANGE_REGISTRY__STEP_SETTLE_STUB = 3,
+  RAFTORAL__ENGINE__CHANGE_REGISTRY__STEP_DOOM_STUB = 4,
+  RAFTORAL__ENGINE__CHANGE_REGISTRY__STEP_REMOVE_STUB = 5,
+  RAFTORAL__ENGINE__CHANGE_REGISTRY__STEP_RESTORE_STUB = 6
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__CHANGE_REGISTRY__STEP__CASE)
+} Raftoral__Engine__ChangeRegistry__StepCase;
+
+/*
+ * A step by which group 1, the registry of namespaces and Nexus endpoints, and another group come to agree.
+ */
+struct  Raftoral__Engine__ChangeRegistry
+{
+  ProtobufCMessage base;
+  Raftoral__Engine__ChangeRegistry__StepCase step_case;
+  union {
+    /*
+     * In another group.
+     */
+    /*
+     * has no effect unless the number is above all that the group has seen
+     */
+    Raftoral__Engine__NamespaceRecord *adopt;
+    Raftoral__Engine__EndpointChanges *copy_endpoints;
+    /*
+     * In group 1. Of a stub that exists, only the number and the id count.
+     */
+    /*
+     * its group has answered
+     */
+    Raftoral__Engine__NamespaceRecord *settle_stub;
+    /*
+     * its group is to delete the namespace
+     */
+    Raftoral__Engine__NamespaceRecord *doom_stub;
+    /*
+     * no group has the namespace
+     */
+    Raftoral__Engine__NamespaceRecord *remove_stub;
+    /*
+     * a recovery of group 1 has lost it
+     */
+    Raftoral__Engine__NamespaceRecord *restore_stub;
+  };
+};
+#define RAFTORAL__ENGINE__CHANGE_REGISTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__change_registry__descriptor) \
+    , RAFTORAL__ENGINE__CHANGE_REGISTRY__STEP__NOT_SET, {0} }
 
 
 struct  Raftoral__Engine__UpdateNamespace__DataEntry
@@ -2201,6 +2284,11 @@ struct  Raftoral__Engine__ExecutionState
   size_t n_callbacks;
   Raftoral__Engine__PendingCallback **callbacks;
   /*
+   * the last completions from other groups that its chain has taken
+   */
+  size_t n_taken_deliveries;
+  int64_t *taken_deliveries;
+  /*
    * how often entries have changed the run
    */
   int64_t transition_count;
@@ -2224,7 +2312,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -3315,6 +3403,25 @@ Raftoral__Engine__RegisterNamespace *
                       const uint8_t       *data);
 void   raftoral__engine__register_namespace__free_unpacked
                      (Raftoral__Engine__RegisterNamespace *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ChangeRegistry methods */
+void   raftoral__engine__change_registry__init
+                     (Raftoral__Engine__ChangeRegistry         *message);
+size_t raftoral__engine__change_registry__get_packed_size
+                     (const Raftoral__Engine__ChangeRegistry   *message);
+size_t raftoral__engine__change_registry__pack
+                     (const Raftoral__Engine__ChangeRegistry   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__change_registry__pack_to_buffer
+                     (const Raftoral__Engine__ChangeRegistry   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ChangeRegistry *
+       raftoral__engine__change_registry__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__change_registry__free_unpacked
+                     (Raftoral__Engine__ChangeRegistry *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__UpdateNamespace__DataEntry methods */
 void   raftoral__engine__update_namespace__data_entry__init
@@ -4448,6 +4555,9 @@ typedef void (*Raftoral__Engine__EndBatch_Closure)
 typedef void (*Raftoral__Engine__RegisterNamespace_Closure)
                  (const Raftoral__Engine__RegisterNamespace *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__ChangeRegistry_Closure)
+                 (const Raftoral__Engine__ChangeRegistry *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__UpdateNamespace__DataEntry_Closure)
                  (const Raftoral__Engine__UpdateNamespace__DataEntry *message,
                   void *closure_data);
@@ -4628,6 +4738,7 @@ typedef void (*Raftoral__Engine__PendingTimer_Closure)
 extern const ProtobufCEnumDescriptor    raftoral__engine__split_phase__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__queue_kind__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__loan_step__descriptor;
+extern const ProtobufCEnumDescriptor    raftoral__engine__stub_task__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__activity_outcome__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__task_token__descriptor;
@@ -4666,6 +4777,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__start_batch__descripto
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_step__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__end_batch__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__register_namespace__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__change_registry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__update_namespace__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__update_namespace__data_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__limit_namespace__descriptor;

@@ -21,6 +21,7 @@ PROTOBUF_C__BEGIN_DECLS
 
 typedef struct Raftoral__Engine__PutEndpoint Raftoral__Engine__PutEndpoint;
 typedef struct Raftoral__Engine__DeleteEndpoint Raftoral__Engine__DeleteEndpoint;
+typedef struct Raftoral__Engine__EndpointChanges Raftoral__Engine__EndpointChanges;
 typedef struct Raftoral__Engine__EndNexusAttempt Raftoral__Engine__EndNexusAttempt;
 typedef struct Raftoral__Engine__CompleteOperation Raftoral__Engine__CompleteOperation;
 typedef struct Raftoral__Engine__ResendCallbacks Raftoral__Engine__ResendCallbacks;
@@ -91,6 +92,28 @@ struct  Raftoral__Engine__DeleteEndpoint
 
 
 /*
+ * Brings a group's copy of the endpoints nearer to those of group 1. From protocol level 8 on.
+ */
+struct  Raftoral__Engine__EndpointChanges
+{
+  ProtobufCMessage base;
+  /*
+   * of the copy that the changes were made for; any other copy stays as it is
+   */
+  uint64_t base_digest;
+  size_t n_removed_ids;
+  char **removed_ids;
+  size_t n_endpoints;
+  Temporal__Api__Nexus__V1__Endpoint **endpoints;
+  uint64_t key_low;
+  uint64_t key_high;
+};
+#define RAFTORAL__ENGINE__ENDPOINT_CHANGES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__endpoint_changes__descriptor) \
+    , 0, 0,NULL, 0,NULL, 0, 0 }
+
+
+/*
  * What the leader has learned from an attempt to start or to cancel an operation. The beginning of an attempt is not logged.
  */
 struct  Raftoral__Engine__EndNexusAttempt
@@ -122,10 +145,14 @@ struct  Raftoral__Engine__CompleteOperation
   ProtobufCMessage base;
   char *token;
   Raftoral__Engine__NexusOutcome *outcome;
+  /*
+   * not 0: another group repeats the completion under this id until it is answered
+   */
+  int64_t delivery_id;
 };
 #define RAFTORAL__ENGINE__COMPLETE_OPERATION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__complete_operation__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL }
+    , (char *)protobuf_c_empty_string, NULL, 0 }
 
 
 /*
@@ -307,10 +334,14 @@ struct  Raftoral__Engine__PendingCallback
    * it was given up, and an operator has accepted that
    */
   protobuf_c_boolean is_dismissed;
+  /*
+   * its group did not own the caller, so it has attempts instead of a message
+   */
+  protobuf_c_boolean is_remote;
 };
 #define RAFTORAL__ENGINE__PENDING_CALLBACK__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_callback__descriptor) \
-    , NULL, (char *)protobuf_c_empty_string, 0, TEMPORAL__API__ENUMS__V1__CALLBACK_STATE__CALLBACK_STATE_UNSPECIFIED, NULL, NULL, 0, 0, (char *)protobuf_c_empty_string, 0, 0 }
+    , NULL, (char *)protobuf_c_empty_string, 0, TEMPORAL__API__ENUMS__V1__CALLBACK_STATE__CALLBACK_STATE_UNSPECIFIED, NULL, NULL, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 /*
@@ -371,6 +402,25 @@ Raftoral__Engine__DeleteEndpoint *
                       const uint8_t       *data);
 void   raftoral__engine__delete_endpoint__free_unpacked
                      (Raftoral__Engine__DeleteEndpoint *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__EndpointChanges methods */
+void   raftoral__engine__endpoint_changes__init
+                     (Raftoral__Engine__EndpointChanges         *message);
+size_t raftoral__engine__endpoint_changes__get_packed_size
+                     (const Raftoral__Engine__EndpointChanges   *message);
+size_t raftoral__engine__endpoint_changes__pack
+                     (const Raftoral__Engine__EndpointChanges   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__endpoint_changes__pack_to_buffer
+                     (const Raftoral__Engine__EndpointChanges   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__EndpointChanges *
+       raftoral__engine__endpoint_changes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__endpoint_changes__free_unpacked
+                     (Raftoral__Engine__EndpointChanges *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__EndNexusAttempt methods */
 void   raftoral__engine__end_nexus_attempt__init
@@ -570,6 +620,9 @@ typedef void (*Raftoral__Engine__PutEndpoint_Closure)
 typedef void (*Raftoral__Engine__DeleteEndpoint_Closure)
                  (const Raftoral__Engine__DeleteEndpoint *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__EndpointChanges_Closure)
+                 (const Raftoral__Engine__EndpointChanges *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__EndNexusAttempt_Closure)
                  (const Raftoral__Engine__EndNexusAttempt *message,
                   void *closure_data);
@@ -609,6 +662,7 @@ typedef void (*Raftoral__Engine__OperationCompletion_Closure)
 extern const ProtobufCEnumDescriptor    raftoral__engine__nexus_outcome_kind__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__put_endpoint__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__delete_endpoint__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__endpoint_changes__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__end_nexus_attempt__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__complete_operation__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__resend_callbacks__descriptor;

@@ -17,6 +17,11 @@ PROTOBUF_C__BEGIN_DECLS
 
 typedef struct Raftoral__RunNexusTaskRequest Raftoral__RunNexusTaskRequest;
 typedef struct Raftoral__RunNexusTaskResponse Raftoral__RunNexusTaskResponse;
+typedef struct Raftoral__CompleteNexusOperationRequest Raftoral__CompleteNexusOperationRequest;
+typedef struct Raftoral__CompleteNexusOperationResponse Raftoral__CompleteNexusOperationResponse;
+typedef struct Raftoral__SyncRegistryRequest Raftoral__SyncRegistryRequest;
+typedef struct Raftoral__SyncRegistryResponse Raftoral__SyncRegistryResponse;
+typedef struct Raftoral__SyncRegistryResponse__EndpointDigestsEntry Raftoral__SyncRegistryResponse__EndpointDigestsEntry;
 typedef struct Raftoral__ForwardedCall Raftoral__ForwardedCall;
 typedef struct Raftoral__CallRouting Raftoral__CallRouting;
 typedef struct Raftoral__ProbeGroupRequest Raftoral__ProbeGroupRequest;
@@ -255,10 +260,14 @@ struct  Raftoral__RunNexusTaskRequest
    */
   ProtobufCBinaryData request;
   int64_t timeout_milliseconds;
+  /*
+   * not 0: the request waits so long for a worker, and only then its timeout begins
+   */
+  int64_t wait_milliseconds;
 };
 #define RAFTORAL__RUN_NEXUS_TASK_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_nexus_task_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, 0 }
 
 
 struct  Raftoral__RunNexusTaskResponse
@@ -268,10 +277,113 @@ struct  Raftoral__RunNexusTaskResponse
    * raftoral.engine.NexusOutcome
    */
   ProtobufCBinaryData outcome;
+  /*
+   * no worker came within `wait_milliseconds`
+   */
+  protobuf_c_boolean is_untaken;
 };
 #define RAFTORAL__RUN_NEXUS_TASK_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_nexus_task_response__descriptor) \
-    , {0,NULL} }
+    , {0,NULL}, 0 }
+
+
+struct  Raftoral__CompleteNexusOperationRequest
+{
+  ProtobufCMessage base;
+  char *token;
+  /*
+   * raftoral.engine.NexusOutcome
+   */
+  ProtobufCBinaryData outcome;
+  /*
+   * the same in each repetition; 0 from a handler outside the cluster
+   */
+  int64_t delivery_id;
+  protobuf_c_boolean only_checks_token;
+};
+#define RAFTORAL__COMPLETE_NEXUS_OPERATION_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__complete_nexus_operation_request__descriptor) \
+    , (char *)protobuf_c_empty_string, {0,NULL}, 0, 0 }
+
+
+struct  Raftoral__CompleteNexusOperationResponse
+{
+  ProtobufCMessage base;
+  char *caller_namespace;
+};
+#define RAFTORAL__COMPLETE_NEXUS_OPERATION_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__complete_nexus_operation_response__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__SyncRegistryRequest
+{
+  ProtobufCMessage base;
+  /*
+   * raftoral.engine.ExecutionCommand with a ChangeRegistry; empty: none
+   */
+  ProtobufCBinaryData change;
+  /*
+   * of a namespace to delete
+   */
+  char *deleted_id;
+  /*
+   * of namespaces whose records are wanted
+   */
+  size_t n_asked_ids;
+  char **asked_ids;
+  protobuf_c_boolean compares_endpoints;
+  /*
+   * of group 1
+   */
+  uint64_t endpoint_digest;
+};
+#define RAFTORAL__SYNC_REGISTRY_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__sync_registry_request__descriptor) \
+    , {0,NULL}, (char *)protobuf_c_empty_string, 0,NULL, 0, 0 }
+
+
+struct  Raftoral__SyncRegistryResponse__EndpointDigestsEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  int64_t value;
+};
+#define RAFTORAL__SYNC_REGISTRY_RESPONSE__ENDPOINT_DIGESTS_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__sync_registry_response__endpoint_digests_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * What the group has afterwards.
+ */
+struct  Raftoral__SyncRegistryResponse
+{
+  ProtobufCMessage base;
+  /*
+   * raftoral.engine.NamespaceRecord, also of frozen namespaces, with only what describes them
+   */
+  size_t n_records;
+  ProtobufCBinaryData *records;
+  protobuf_c_boolean has_deleted;
+  /*
+   * of all namespaces that the group has seen
+   */
+  uint32_t highest_number;
+  /*
+   * of its last split; 0: none
+   */
+  uint64_t plan_group_id;
+  uint64_t endpoint_digest;
+  /*
+   * by id, if the request compares endpoints and the digests differ
+   */
+  size_t n_endpoint_digests;
+  Raftoral__SyncRegistryResponse__EndpointDigestsEntry **endpoint_digests;
+};
+#define RAFTORAL__SYNC_REGISTRY_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__sync_registry_response__descriptor) \
+    , 0,NULL, 0, 0, 0, 0, 0,NULL }
 
 
 struct  Raftoral__ForwardedCall
@@ -2932,6 +3044,85 @@ Raftoral__RunNexusTaskResponse *
 void   raftoral__run_nexus_task_response__free_unpacked
                      (Raftoral__RunNexusTaskResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__CompleteNexusOperationRequest methods */
+void   raftoral__complete_nexus_operation_request__init
+                     (Raftoral__CompleteNexusOperationRequest         *message);
+size_t raftoral__complete_nexus_operation_request__get_packed_size
+                     (const Raftoral__CompleteNexusOperationRequest   *message);
+size_t raftoral__complete_nexus_operation_request__pack
+                     (const Raftoral__CompleteNexusOperationRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__complete_nexus_operation_request__pack_to_buffer
+                     (const Raftoral__CompleteNexusOperationRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__CompleteNexusOperationRequest *
+       raftoral__complete_nexus_operation_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__complete_nexus_operation_request__free_unpacked
+                     (Raftoral__CompleteNexusOperationRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__CompleteNexusOperationResponse methods */
+void   raftoral__complete_nexus_operation_response__init
+                     (Raftoral__CompleteNexusOperationResponse         *message);
+size_t raftoral__complete_nexus_operation_response__get_packed_size
+                     (const Raftoral__CompleteNexusOperationResponse   *message);
+size_t raftoral__complete_nexus_operation_response__pack
+                     (const Raftoral__CompleteNexusOperationResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__complete_nexus_operation_response__pack_to_buffer
+                     (const Raftoral__CompleteNexusOperationResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__CompleteNexusOperationResponse *
+       raftoral__complete_nexus_operation_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__complete_nexus_operation_response__free_unpacked
+                     (Raftoral__CompleteNexusOperationResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__SyncRegistryRequest methods */
+void   raftoral__sync_registry_request__init
+                     (Raftoral__SyncRegistryRequest         *message);
+size_t raftoral__sync_registry_request__get_packed_size
+                     (const Raftoral__SyncRegistryRequest   *message);
+size_t raftoral__sync_registry_request__pack
+                     (const Raftoral__SyncRegistryRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__sync_registry_request__pack_to_buffer
+                     (const Raftoral__SyncRegistryRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SyncRegistryRequest *
+       raftoral__sync_registry_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__sync_registry_request__free_unpacked
+                     (Raftoral__SyncRegistryRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__SyncRegistryResponse__EndpointDigestsEntry methods */
+void   raftoral__sync_registry_response__endpoint_digests_entry__init
+                     (Raftoral__SyncRegistryResponse__EndpointDigestsEntry         *message);
+/* Raftoral__SyncRegistryResponse methods */
+void   raftoral__sync_registry_response__init
+                     (Raftoral__SyncRegistryResponse         *message);
+size_t raftoral__sync_registry_response__get_packed_size
+                     (const Raftoral__SyncRegistryResponse   *message);
+size_t raftoral__sync_registry_response__pack
+                     (const Raftoral__SyncRegistryResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__sync_registry_response__pack_to_buffer
+                     (const Raftoral__SyncRegistryResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SyncRegistryResponse *
+       raftoral__sync_registry_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__sync_registry_response__free_unpacked
+                     (Raftoral__SyncRegistryResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__ForwardedCall methods */
 void   raftoral__forwarded_call__init
                      (Raftoral__ForwardedCall         *message);
@@ -5143,6 +5334,21 @@ typedef void (*Raftoral__RunNexusTaskRequest_Closure)
 typedef void (*Raftoral__RunNexusTaskResponse_Closure)
                  (const Raftoral__RunNexusTaskResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__CompleteNexusOperationRequest_Closure)
+                 (const Raftoral__CompleteNexusOperationRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__CompleteNexusOperationResponse_Closure)
+                 (const Raftoral__CompleteNexusOperationResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__SyncRegistryRequest_Closure)
+                 (const Raftoral__SyncRegistryRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__SyncRegistryResponse__EndpointDigestsEntry_Closure)
+                 (const Raftoral__SyncRegistryResponse__EndpointDigestsEntry *message,
+                  void *closure_data);
+typedef void (*Raftoral__SyncRegistryResponse_Closure)
+                 (const Raftoral__SyncRegistryResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__ForwardedCall_Closure)
                  (const Raftoral__ForwardedCall *message,
                   void *closure_data);
@@ -5565,6 +5771,14 @@ struct Raftoral__RaftService_Service
                          const Raftoral__RunNexusTaskRequest *input,
                          Raftoral__RunNexusTaskResponse_Closure closure,
                          void *closure_data);
+  void (*complete_nexus_operation)(Raftoral__RaftService_Service *service,
+                                   const Raftoral__CompleteNexusOperationRequest *input,
+                                   Raftoral__CompleteNexusOperationResponse_Closure closure,
+                                   void *closure_data);
+  void (*sync_registry)(Raftoral__RaftService_Service *service,
+                        const Raftoral__SyncRegistryRequest *input,
+                        Raftoral__SyncRegistryResponse_Closure closure,
+                        void *closure_data);
 };
 typedef void (*Raftoral__RaftService_ServiceDestroy)(Raftoral__RaftService_Service *);
 void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
@@ -5585,7 +5799,9 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
       function_prefix__ ## probe_group,\
       function_prefix__ ## find_task,\
       function_prefix__ ## fail_refused_task,\
-      function_prefix__ ## run_nexus_task  }
+      function_prefix__ ## run_nexus_task,\
+      function_prefix__ ## complete_nexus_operation,\
+      function_prefix__ ## sync_registry  }
 void raftoral__raft_service__send_message(ProtobufCService *service,
                                           const Raftoral__RaftMessage *input,
                                           Raftoral__MessageResponse_Closure closure,
@@ -5638,6 +5854,14 @@ void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
                                             const Raftoral__RunNexusTaskRequest *input,
                                             Raftoral__RunNexusTaskResponse_Closure closure,
                                             void *closure_data);
+void raftoral__raft_service__complete_nexus_operation(ProtobufCService *service,
+                                                      const Raftoral__CompleteNexusOperationRequest *input,
+                                                      Raftoral__CompleteNexusOperationResponse_Closure closure,
+                                                      void *closure_data);
+void raftoral__raft_service__sync_registry(ProtobufCService *service,
+                                           const Raftoral__SyncRegistryRequest *input,
+                                           Raftoral__SyncRegistryResponse_Closure closure,
+                                           void *closure_data);
 typedef struct Raftoral__WorkflowService_Service Raftoral__WorkflowService_Service;
 struct Raftoral__WorkflowService_Service
 {
@@ -5967,6 +6191,11 @@ extern const ProtobufCEnumDescriptor    raftoral__id_reuse__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__id_conflict__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__run_nexus_task_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__run_nexus_task_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__complete_nexus_operation_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__complete_nexus_operation_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__sync_registry_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__sync_registry_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__sync_registry_response__endpoint_digests_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__call_routing__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__probe_group_request__descriptor;

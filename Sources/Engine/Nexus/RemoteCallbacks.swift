@@ -1,0 +1,36 @@
+import RaftoralBase
+import RaftoralEngineMessages
+
+// Callbacks whose callers belong to another group, or to none during a split. No entry can change both runs, so the leader repeats
+// such a callback until the caller's group answers, and never gives it up. Tests/Models/messages.pml checks the rules.
+extension PendingCallback {
+    package var token: String { callback.nexus?.header[NexusEndpoints.callbackTokenHeader] ?? "" }
+
+    /// The namespace that the token names. Only its group is sure to have the key that checks the token.
+    package var callerNamespace: Namespace.Number? { (caller ?? OperationReference(uncheckedToken: token))?.namespace }
+}
+
+extension CallbackPart {
+    /// Names a callback in all its repetitions, also after a move. It is never 0.
+    package func deliveryID(at index: Int) -> Int64 {
+        var hash = StableHash()
+        hash.add(run.state.runID)
+        hash.add(UInt64(index))
+        return Int64(hash.mixed >> 1 | 1)
+    }
+}
+
+extension OperationPart {
+    /// Results from other groups that a workflow remembers, so that a repetition gets the same answer, also after a reset.
+    static let takenDeliveryCountMax = 128
+
+    func hasTaken(_ deliveryID: Int64) -> Bool { run.state.takenDeliveries.contains(deliveryID) }
+
+    func didTake(_ deliveryID: Int64) {
+        if run.state.takenDeliveries.count >= Self.takenDeliveryCountMax { run.state.takenDeliveries.removeFirst() }
+        run.state.takenDeliveries.append(deliveryID)
+    }
+
+    /// A repetition reaches the newest run of the workflow.
+    func passDeliveries(to next: inout ExecutionState) { next.takenDeliveries = run.state.takenDeliveries }
+}

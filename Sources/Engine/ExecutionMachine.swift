@@ -23,7 +23,7 @@ public final class ExecutionMachine {
     package var scheduler: (any Scheduler)?
     package private(set) lazy var weakTarget = WeakTarget(self)
     package var zones = TimeZones() { didSet { conditions = nil } }
-    package let endpoints = NexusEndpoints()
+    package let endpoints: NexusEndpoints
     package var deploymentChanges = DeploymentChanges()
     /// Nil once the group has nothing of release 0.1.0 in memory.
     public var formerRuns: (any FormerRuns)?
@@ -76,6 +76,7 @@ public final class ExecutionMachine {
         self.group = group
         self.limits = limits
         namespaces = Namespaces(hasDefault: group == .firstWorkflows)
+        endpoints = NexusEndpoints(namespaces, isCopy: group != .firstWorkflows)
         scope = namespaces.standard
     }
 

@@ -71,6 +71,12 @@ package struct CommandSummary {
         case .holdRun(let command): concerns(command.execution.workflowID)
         case .releaseRun(let command): concerns(command.execution.workflowID)
         case .deleteNamespace: destroys(namespace)
+        case .changeRegistry(let command):
+            switch command.step {
+            case .adopt(let record)?: (namespace, target) = (record.name, record.name)
+            case .doomStub(let stub)?: (namespace, target, isDestructive) = (stub.name, stub.name, true)
+            default: namespace = ""
+            }
         case .deleteSchedule(let command): destroys(command.scheduleID)
         case .deleteEndpoint(let command): (namespace, target, isDestructive) = ("", command.id, true)
         case .startBatch(let command): destroys(command.request.jobID)
@@ -114,7 +120,7 @@ package struct CommandSummary {
         case .endActivity(let command): concerns(command.target.token?.run)
         case .heartbeat(let command): concerns(command.target.token?.run)
         case .returnWorkflowTask, .returnActivity, .reclaimTask, .adoptFunctions, .resetPiece, .raiseLevel,
-            .announceQuery, .park, .timeZone, .putEndpoint, .changeRegistry, .endNexusAttempt, .completeOperation,
+            .announceQuery, .park, .timeZone, .putEndpoint, .endNexusAttempt, .completeOperation,
             .resendCallbacks,
             .admit, .endCount, .batchStep, .reportTrouble:
             concerns(LogIndex?.none)

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Glibc
+import RaftoralBase
 import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
@@ -55,14 +56,17 @@ package struct NamespaceCommand: ParsableCommand {
         @Option(
             help: .duration("How long ended runs are kept, such as 30d, 12h or forever."), transform: TimeSpan.argument)
         var retention = TimeSpan.forever
+        @Option(help: ArgumentHelp("The workflow group that gets the namespace. The default is 1.", valueName: "id"))
+        var group: UInt64?
         @OptionGroup var details: Details
         @OptionGroup(title: "Quotas and limits, for an admin of the whole cluster") var limits: NamespaceLimitOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let request = Temporal.RegisterNamespaceRequest(
+            var request = Temporal.RegisterNamespaceRequest(
                 namespace: target.name, description: details.description, ownerEmail: details.email,
                 workflowExecutionRetentionPeriod: .init(seconds: retention.seconds), data: details.pairs,
                 historyArchivalState: details.archival, historyArchivalUri: details.archivalURI)
+            if let group { request.data[namespaceGroupKey] = "\(group)" }
             try await client.write(request)
             do throws(ClientFailure) { try await client.set(limits, of: target.name) } catch {
                 throw ClientFailure(
@@ -261,7 +265,7 @@ private struct NamespaceView: Encodable {
         let span = TimeSpan(seconds: answer.config?.workflowExecutionRetentionTtl?.seconds ?? 0)
         (name, id, description, email, data) = (info.name, info.id, info.description, info.ownerEmail, info.data)
         state = info.state == .deprecated ? "deprecated" : "registered"
-        retention = span.description
+        retention = answer.config?.workflowExecutionRetentionTtl == nil ? "unknown" : span.description
         coldStorage = answer.config?.historyArchivalState == .enabled ? answer.config?.historyArchivalUri : nil
         retentionSeconds = span.seconds < TimeSpan.forever.seconds ? span.seconds : nil
     }

@@ -3,7 +3,7 @@ import RaftoralEngineMessages
 extension RunLimits {
     public static let standard = RunLimits(of: NamespaceRecord())
 
-    init(of record: NamespaceRecord) {
+    package init(of record: NamespaceRecord) {
         self.init(
             payloadByteCount: record[.payloadBytes], eventCount: record[.historyEvents],
             historyByteCount: record[.historyBytes], signalCount: record[.signals], updateCount: record[.updates],

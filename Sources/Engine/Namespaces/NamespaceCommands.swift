@@ -1,8 +1,10 @@
+import RaftoralBase
 import RaftoralEngineMessages
 
 extension ExecutionCommand.RegisterNamespace: RulesLevelCommand, GroupCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.namespaces.register(record)
+        guard engine.group == .firstWorkflows else { throw .invalid("only group 1 registers namespaces") }
+        try engine.namespaces.register(record, in: groupID, above: highestKnown)
         return .done
     }
 }
@@ -27,11 +29,9 @@ extension ExecutionCommand.DeleteNamespace: AnyLevelCommand, RunlessCommand {
     var freesSpace: Bool { true }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        guard engine.scope !== engine.namespaces.standard else {
-            throw .precondition("the namespace 'default' cannot be deleted")
-        }
+        guard engine.scope !== engine.namespaces.standard else { throw .undeletableDefault }
         guard self.id == engine.scope.record.id else { throw .namespaceNotFound(engine.scope.name) }
-        try engine.endpoints.requireNoTarget(in: engine.scope)
+        try engine.endpoints.requireNoTarget(in: engine.scope.name)
         engine.drop([engine.scope], &change)
         return .done
     }

@@ -72,7 +72,7 @@ public final class Namespaces {
     private var frozen: [Namespace.Number: Namespace] = [:]
     private var frozenNames: Set<UTF8Key> = []
     package internal(set) var stubs = NamespaceStubs()
-    var highestNumber: Namespace.Number = 0
+    package internal(set) var highestNumber: Namespace.Number = 0
     /// The namespaces that have changed since the last batch.
     var changed: Set<Namespace.Number> = []
     /// False saves the leader from looking for limits whose runs are being counted. Not replicated.
@@ -98,6 +98,9 @@ public final class Namespaces {
 
     /// The owned and the frozen ones, in the order of their numbers.
     package var held: [Namespace] { (Array(byNumber.values) + frozen.values).ordered { $0.number < $1.number } }
+
+    /// The records of those and the stubs, in the order of their numbers. In group 1 these are all namespaces of the cluster.
+    package var registered: [NamespaceRecord] { (held.map(\.record) + stubs.all).ordered { $0.number < $1.number } }
 
     /// Only in group 1 does `unknown` mean that the cluster has no such namespace.
     package func standing(of name: String) -> NamespaceStanding {
@@ -154,16 +157,32 @@ public final class Namespaces {
         if !record.limits.isEmpty { limited.insert(namespace, at: place) }
     }
 
-    func register(_ record: NamespaceRecord) throws(ExecutionRejection) {
+    /// - Parameter group: 0 for this one.
+    func register(_ record: NamespaceRecord, in group: GroupID = 0, above known: Namespace.Number = 0)
+        throws(ExecutionRejection)
+    {
         guard standing(of: record.name) == .unknown else { throw .namespaceExists(record.name) }
         let count = byNumber.count + frozen.count + stubs.count
-        guard count < Self.countMax, highestNumber < RunSection.highestNamespace else {
+        guard count < Self.countMax, max(highestNumber, known) < RunSection.highestNamespace else {
             throw .precondition(
                 "the cluster has \(count) namespaces, which is all that it may have: delete one")
         }
         var record = try Self.checked(record)
-        highestNumber += 1
+        highestNumber = max(highestNumber, known) + 1
         (record.number, record.queues, record.limits) = (highestNumber, [], [:])
+        (record.groupID, record.stubTask) = (group, group == 0 ? .nothing : .creation)
+        guard group == 0 else { return stubs.put(record) }
+        insert(Namespace(record))
+        changed.insert(record.number)
+    }
+
+    /// Creates a namespace that group 1 has registered. A repetition must not bring back one that has been deleted or has moved.
+    func adopt(_ stub: NamespaceRecord) {
+        guard stub.number > highestNumber, stub.number <= RunSection.highestNamespace else { return }
+        highestNumber = stub.number
+        guard standing(of: stub.name) == .unknown else { return }
+        var record = stub
+        (record.groupID, record.stubTask) = (0, .nothing)
         insert(Namespace(record))
         changed.insert(record.number)
     }
@@ -293,7 +312,7 @@ extension ExecutionMachine {
     }
 
     package func mayDelete(_ namespace: Namespace) -> Bool {
-        namespace !== namespaces.standard && (try? endpoints.requireNoTarget(in: namespace)) != nil
+        namespace !== namespaces.standard && (try? endpoints.requireNoTarget(in: namespace.name)) != nil
     }
 
     /// Whether the caller has to ask again, or another group. Only group 1 can tell that the cluster has no such namespace.

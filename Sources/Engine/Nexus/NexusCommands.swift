@@ -2,7 +2,7 @@ import RaftoralEngineMessages
 
 extension ExecutionCommand.PutEndpoint: RulesLevelCommand, GroupCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.endpoints.apply(self, engine.namespaces, at: change.now)
+        try engine.endpoints.apply(self, at: change.now)
         return .done
     }
 }
@@ -50,7 +50,7 @@ extension ExecutionCommand.CompleteOperation: AnyLevelCommand {
         guard [.completed, .failed, .canceled].contains(self.outcome.kind) else {
             throw .invalid("a completion must say that the operation has succeeded, has failed or is canceled")
         }
-        guard !engine.endpoints.isRemote(reference.namespace) else { throw .moved }
+        guard !engine.hasMoved(reference.namespace) else { throw .moved }
         guard engine.complete(reference, with: self.outcome, deliveryID: deliveryID, &change) else {
             throw .operationNotFound
         }

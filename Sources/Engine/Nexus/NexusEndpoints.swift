@@ -2,13 +2,17 @@ import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
-/// The Nexus endpoints of the cluster, and the key that makes its callback tokens unguessable.
+/// The Nexus endpoints of the cluster, and the key that makes its callback tokens unguessable. Group 1 has the originals.
 package final class NexusEndpoints {
     /// Nexus endpoints of a cluster.
     static let countMax = 10_000
     /// The names, descriptions and targets of all Nexus endpoints.
     static let byteCountMax = 16 << 20
+    /// The Nexus endpoints that one entry copies to another group.
+    static let copiedEndpointByteCountMax = 512 << 10
 
+    private let namespaces: Namespaces
+    private let isCopy: Bool
     private var byID: [UTF8Key: Temporal.Endpoint] = [:]
     private var idsByName: [UTF8Key: UTF8Key] = [:]
     private var byteCount = 0
@@ -18,6 +22,16 @@ package final class NexusEndpoints {
     package private(set) var revision = 0
     /// Since the store was last given them.
     private var changed: Set<UTF8Key> = []
+    /// Two groups have the same endpoints if they have the same digest.
+    package private(set) var digest: UInt64 = 0
+
+    init(_ namespaces: Namespaces, isCopy: Bool) { (self.namespaces, self.isCopy) = (namespaces, isCopy) }
+
+    /// Whether a token of this namespace that fails the check here may be valid, because another group has made it.
+    func mayBeValid(in namespace: Namespace.Number) -> Bool {
+        let standing = namespaces.standing(of: namespace)
+        return standing == .elsewhere || standing == .unknown && isCopy
+    }
 
     package subscript(id id: String) -> Temporal.Endpoint? { byID[UTF8Key(id)] }
     package subscript(name name: String) -> Temporal.Endpoint? { idsByName[UTF8Key(name)].flatMap { byID[$0] } }
@@ -52,11 +66,13 @@ package final class NexusEndpoints {
         if let old = byID[UTF8Key(id)] {
             idsByName[UTF8Key(old.name)] = nil
             byteCount -= old.byteCount
+            digest ^= old.digest
         }
         byID[UTF8Key(id)] = endpoint
         if let endpoint {
             idsByName[UTF8Key(endpoint.name)] = UTF8Key(id)
             byteCount += endpoint.byteCount
+            digest ^= endpoint.digest
         }
         changed.insert(UTF8Key(id))
         revision += 1
@@ -64,11 +80,13 @@ package final class NexusEndpoints {
 
     // MARK: - Applying
 
-    func apply(_ put: ExecutionCommand.PutEndpoint, _ namespaces: Namespaces, at now: Int64) throws(ExecutionRejection)
-    {
+    func apply(_ put: ExecutionCommand.PutEndpoint, at now: Int64) throws(ExecutionRejection) {
         let old = put.version == 0 ? nil : try endpoint(put.id, version: put.version)
         if let other = self[name: put.spec.name], other.id != old?.id { throw .endpointExists(put.spec.name) }
-        if case .worker(let worker)? = put.spec.target?.variant, namespaces[worker.namespace] == nil {
+        if case .worker(let worker)? = put.spec.target?.variant,
+            namespaces.standing(of: worker.namespace) == .unknown
+                || namespaces.stubs[worker.namespace]?.stubTask == .deletion
+        {
             throw .precondition("the target namespace '\(worker.namespace)' does not exist: register it first")
         }
         let time = Temporal.Timestamp(milliseconds: now)
@@ -101,18 +119,61 @@ package final class NexusEndpoints {
 
     package static func absence(of id: String) -> String { "no Nexus endpoint has the id '\(id)': list the endpoints" }
 
-    func requireNoTarget(in namespace: Namespace) throws(ExecutionRejection) {
-        for endpoint in all {
-            guard case .worker(let worker)? = endpoint.spec?.target?.variant, worker.namespace.isExactly(namespace.name)
+    /// Group 1 has checked this before another group deletes a namespace.
+    func requireNoTarget(in namespace: String) throws(ExecutionRejection) {
+        for endpoint in all where !isCopy {
+            guard case .worker(let worker)? = endpoint.spec?.target?.variant, worker.namespace.isExactly(namespace)
             else { continue }
             throw .precondition(
-                "the namespace '\(namespace.name)' is the target of Nexus endpoint '\(endpoint.name)': delete that first"
+                "the namespace '\(namespace)' is the target of Nexus endpoint '\(endpoint.name)': delete that first"
             )
+        }
+    }
+
+    // MARK: - Copies
+
+    /// By the ids of the endpoints.
+    package var digests: [String: Int64] {
+        Dictionary(byID.values.map { ($0.id, Int64(bitPattern: $0.digest)) }) { $1 }
+    }
+
+    /// The next changes for a copy with these digests.
+    package func changes(for copy: [String: Int64]) -> EndpointChanges {
+        var changes = EndpointChanges(
+            baseDigest: UInt64(bitPattern: copy.values.reduce(0, ^)),
+            removedIDs: copy.keys.filter { self[id: $0] == nil }.ordered(),
+            keyLow: key?.low ?? 0, keyHigh: key?.high ?? 0)
+        var size = 0
+        for endpoint in all
+        where size < Self.copiedEndpointByteCountMax && copy[endpoint.id] != Int64(bitPattern: endpoint.digest) {
+            changes.endpoints.append(endpoint)
+            size += endpoint.byteCount
+        }
+        return changes
+    }
+
+    func apply(_ changes: EndpointChanges) {
+        guard changes.baseDigest == digest else { return }
+        for id in changes.removedIDs { set(nil, for: id) }
+        for endpoint in changes.endpoints {
+            if key == nil { key = SipKey(low: changes.keyLow, high: changes.keyHigh) }
+            // The endpoint that had the name is renamed, and comes again.
+            if let other = self[name: endpoint.name] { set(nil, for: other.id) }
+            set(endpoint, for: endpoint.id)
         }
     }
 }
 
 extension Temporal.Endpoint {
+    /// The time tells apart two changes that got the same version, before and after a recovery.
+    fileprivate var digest: UInt64 {
+        var hash = StableHash()
+        hash.add(id)
+        hash.add(UInt64(bitPattern: version))
+        hash.add(UInt64(bitPattern: lastModifiedTime?.milliseconds ?? 0))
+        return hash.mixed
+    }
+
     package var name: String { spec?.name ?? "" }
     package var byteCount: Int { 200 + (spec?.encoded().count ?? 0) }
 }

@@ -47,7 +47,7 @@ extension Temporal.Failure {
         failureInfo: .timeoutFailureInfo(.init(timeoutType: .startToClose)))
 
     /// No retry could end otherwise.
-    static func ofServer(_ message: String) -> Self {
+    package static func ofServer(_ message: String) -> Self {
         Self(message: message, failureInfo: .serverFailureInfo(.init(nonRetryable: true)))
     }
 

@@ -7,6 +7,8 @@ package struct NamespaceStubs {
     private var numbers: [UTF8Key: Namespace.Number] = [:]
     /// The stubs that have changed since the last batch.
     var changed: Set<Namespace.Number> = []
+    /// Grows with each change. Not replicated.
+    package private(set) var revision = 0
 
     package var count: Int { byNumber.count }
     /// In the order of their numbers.
@@ -26,12 +28,14 @@ package struct NamespaceStubs {
         remove(stub.number)
         (byNumber[stub.number], numbers[UTF8Key(stub.name)]) = (stub, stub.number)
         changed.insert(stub.number)
+        revision += 1
     }
 
     mutating func remove(_ number: Namespace.Number) {
         guard let stub = byNumber.removeValue(forKey: number) else { return }
         numbers[UTF8Key(stub.name)] = nil
         changed.insert(number)
+        revision += 1
     }
 }
 

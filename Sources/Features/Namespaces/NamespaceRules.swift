@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
@@ -31,6 +32,9 @@ struct NamespaceRules {
         case .registered where !present.isDeprecated: break
         case .registered: return "namespace '\(present.name)' is deprecated, which is final: register another one"
         default: return "an update can only deprecate a namespace: delete it with 'raftoral namespace delete'"
+        }
+        guard request.updateInfo?.data[namespaceGroupKey] == nil else {
+            return "an update cannot change \(namespaceGroupKey): move the namespace with 'raftoral group split'"
         }
         let (config, replication) = (request.config ?? .init(), request.replicationConfig ?? .init())
         guard config.badBinaries.isEmpty else {

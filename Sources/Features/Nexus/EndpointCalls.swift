@@ -8,7 +8,9 @@ import RaftoralWorkflows
 
 /// The calls of the operator service for Nexus endpoints.
 struct EndpointCalls {
-    let workflows: Workflows
+    let registry: Registry
+
+    private var workflows: Workflows { registry.workflows }
 
     /// The name of a Nexus endpoint.
     private static let nameByteCountMax = 200
@@ -81,7 +83,10 @@ struct EndpointCalls {
 
     func deleteEndpoint(_ call: any ServiceCall, _ request: Temporal.DeleteNexusEndpointRequest) {
         guard call.accept(unless: problem(id: request.id, version: request.version)) else { return }
-        workflows.execute(.deleteEndpoint(id: request.id, version: request.version), in: "", for: call)
+        workflows.group.propose(.deleteEndpoint(id: request.id, version: request.version), by: call.principal) {
+            result in
+            if call.succeeded(result) != nil { registry.copyEndpointsToAll { call.respond([]) } }
+        }
     }
 
     private func put(
@@ -98,7 +103,7 @@ struct EndpointCalls {
             // An entry that was applied with this one may have changed the endpoint again.
             var endpoint = workflows.engine.endpoints[id: id] ?? Temporal.Endpoint(id: id)
             (endpoint.version, endpoint.spec) = (version + 1, spec)
-            respond(endpoint)
+            registry.copyEndpointsToAll { [endpoint] in respond(endpoint) }
         }
     }
 

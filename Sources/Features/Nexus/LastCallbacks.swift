@@ -20,13 +20,14 @@ final class LastCallbacks {
     private let name: String
     private let call: any ServiceCall
     private let completion: () -> Void
-    private let ownershipRevision: Int
+    private let split: SplitRecord?
     private var fewest: (count: Int, since: Nanoseconds) = (.max, 0)
 
     /// `completion` does not run if the call fails.
     static func deliver(
         of record: NamespaceRecord, _ workflows: Workflows, for call: any ServiceCall, completion: @escaping () -> Void
     ) {
+        guard !workflows.engine.hasMoved(record.number) else { return call.failAsMoved() }
         // A deletion that will be refused must end no run.
         guard let namespace = workflows.engine.namespaces[number: record.number], workflows.engine.mayDelete(namespace)
         else { return completion() }
@@ -39,11 +40,11 @@ final class LastCallbacks {
         (self.workflows, namespace, name, self.call, self.completion) = (
             workflows, record.number, record.name, call, completion
         )
-        ownershipRevision = workflows.engine.namespaces.ownershipRevision
+        split = workflows.engine.split
     }
 
     /// A split may have refused some of the deletions, so the owner has to begin again.
-    private var wasInterrupted: Bool { ownershipRevision != workflows.engine.namespaces.ownershipRevision }
+    private var wasInterrupted: Bool { split != workflows.engine.split }
 
     /// Successors have higher indexes, so one pass meets them, too.
     private func endRuns(after first: LogIndex) {

@@ -65,7 +65,6 @@ final class NexusDispatcher: EffectJob {
     /// The term in which this node leads; 0 when it does not.
     private var term: UInt64 = 0
     private var endpointRevision = 0
-    private var ownershipRevision = 0
     /// The store may have lanes that `lanes` lacks.
     private var mustSearch = false
 
@@ -82,12 +81,16 @@ final class NexusDispatcher: EffectJob {
     // MARK: - Following the group
 
     func handle(_ effects: [ExecutionEffect]) {
-        guard
-            effects.contains(where: { if case .nexusChanged = $0 { true } else { false } })
-                || engine.endpoints.key != nil
-        else { return }
+        let isOfInterest = effects.contains { effect in
+            switch effect {
+            case .nexusChanged, .ownershipChanged: true
+            default: false
+            }
+        }
+        guard isOfInterest || engine.endpoints.key != nil else { return }
         follow()
         guard term > 0 else { return }
+        for case .ownershipChanged in effects { followOwnership() }
         for case .routingChanged(let namespace, let names) in effects { queues.followRouting(of: names, in: namespace) }
         for case .nexusChanged(let index) in effects { follow(index) }
     }
@@ -100,15 +103,8 @@ final class NexusDispatcher: EffectJob {
         queues.sweep(now: now)
     }
 
-    private func follow() {
-        followLeaderAndEndpoints()
-        if ownershipRevision != engine.namespaces.ownershipRevision { followOwnership() }
-    }
-
     /// A split has frozen, returned or moved namespaces. The attempts that wait are read again, for the carriers that they need now.
     private func followOwnership() {
-        ownershipRevision = engine.namespaces.ownershipRevision
-        guard term > 0 else { return }
         for open in opens.keys.ordered().flatMap({ opens[$0] ?? [] }) {
             guard let attempt = open.attempt else { continue }
             let isOwned = engine.namespaces[number: open.lane.key.namespace] != nil
@@ -118,7 +114,7 @@ final class NexusDispatcher: EffectJob {
         search()
     }
 
-    private func followLeaderAndEndpoints() {
+    private func follow() {
         let leading = group.isLeader ? group.term.rawValue : 0
         guard leading != term || endpointRevision != engine.endpoints.revision else { return }
         let (isSameTerm, wasLeading) = (leading == term, term > 0)
@@ -272,7 +268,10 @@ final class NexusDispatcher: EffectJob {
     private func load(_ open: Open, _ body: @escaping (NexusTask?) -> Void) {
         let index = open.position.run
         guard isCurrent(open) else { return body(nil) }
-        guard engine.namespaces[number: open.lane.key.namespace] != nil else {
+        // The endpoint may have changed while the request waited for a worker in another group.
+        let isOutdated = open.due != nil && open.attempt?.target != target(of: open.lane)
+        guard !isOutdated, engine.namespaces[number: open.lane.key.namespace] != nil else {
+            open.lane.hasUnread = true
             close(open)
             return body(nil)
         }

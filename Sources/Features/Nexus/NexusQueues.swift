@@ -189,7 +189,7 @@ final class NexusQueues: FeatureQueues {
         .handlerError(type: "UNAVAILABLE", message: "the namespace moves to another group")
     }
 
-    private func hasMoved(_ namespace: Namespace.Number) -> Bool { tasks.engine.endpoints.isRemote(namespace) }
+    private func hasMoved(_ namespace: Namespace.Number) -> Bool { tasks.engine.hasMoved(namespace) }
 
     /// Polls and attempts follow their namespaces. A task that a worker has stays while the split may be aborted.
     func leaveMovedNamespaces() {

@@ -5777,15 +5777,15 @@ static const ProtobufCFieldDescriptor raftoral__sync_registry_request__field_des
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "asked_ids",
+    "asked_numbers",
     3,
     PROTOBUF_C_LABEL_REPEATED,
-    PROTOBUF_C_TYPE_STRING,
-    offsetof(Raftoral__SyncRegistryRequest, n_asked_ids),
-    offsetof(Raftoral__SyncRegistryRequest, asked_ids),
+    PROTOBUF_C_TYPE_UINT32,
+    offsetof(Raftoral__SyncRegistryRequest, n_asked_numbers),
+    offsetof(Raftoral__SyncRegistryRequest, asked_numbers),
     NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
@@ -5814,7 +5814,7 @@ static const ProtobufCFieldDescriptor raftoral__sync_registry_request__field_des
   },
 };
 static const unsigned raftoral__sync_registry_request__field_indices_by_name[] = {
-  2,   /* field[2] = asked_ids */
+  2,   /* field[2] = asked_numbers */
   0,   /* field[0] = change */
   3,   /* field[3] = compares_endpoints */
   1,   /* field[1] = deleted_id */
@@ -5891,7 +5891,7 @@ const ProtobufCMessageDescriptor raftoral__sync_registry_response__endpoint_dige
   (ProtobufCMessageInit) raftoral__sync_registry_response__endpoint_digests_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__sync_registry_response__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__sync_registry_response__field_descriptors[5] =
 {
   {
     "records",
@@ -5906,20 +5906,8 @@ static const ProtobufCFieldDescriptor raftoral__sync_registry_response__field_de
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "has_deleted",
-    2,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_BOOL,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__SyncRegistryResponse, has_deleted),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
     "highest_number",
-    3,
+    2,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_UINT32,
     0,   /* quantifier_offset */
@@ -5931,7 +5919,7 @@ static const ProtobufCFieldDescriptor raftoral__sync_registry_response__field_de
   },
   {
     "plan_group_id",
-    4,
+    3,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_UINT64,
     0,   /* quantifier_offset */
@@ -5943,7 +5931,7 @@ static const ProtobufCFieldDescriptor raftoral__sync_registry_response__field_de
   },
   {
     "endpoint_digest",
-    5,
+    4,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_UINT64,
     0,   /* quantifier_offset */
@@ -5955,7 +5943,7 @@ static const ProtobufCFieldDescriptor raftoral__sync_registry_response__field_de
   },
   {
     "endpoint_digests",
-    6,
+    5,
     PROTOBUF_C_LABEL_REPEATED,
     PROTOBUF_C_TYPE_MESSAGE,
     offsetof(Raftoral__SyncRegistryResponse, n_endpoint_digests),
@@ -5967,17 +5955,16 @@ static const ProtobufCFieldDescriptor raftoral__sync_registry_response__field_de
   },
 };
 static const unsigned raftoral__sync_registry_response__field_indices_by_name[] = {
-  4,   /* field[4] = endpoint_digest */
-  5,   /* field[5] = endpoint_digests */
-  1,   /* field[1] = has_deleted */
-  2,   /* field[2] = highest_number */
-  3,   /* field[3] = plan_group_id */
+  3,   /* field[3] = endpoint_digest */
+  4,   /* field[4] = endpoint_digests */
+  1,   /* field[1] = highest_number */
+  2,   /* field[2] = plan_group_id */
   0,   /* field[0] = records */
 };
 static const ProtobufCIntRange raftoral__sync_registry_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__sync_registry_response__descriptor =
 {
@@ -5987,7 +5974,7 @@ const ProtobufCMessageDescriptor raftoral__sync_registry_response__descriptor =
   "Raftoral__SyncRegistryResponse",
   "raftoral",
   sizeof(Raftoral__SyncRegistryResponse),
-  6,
+  5,
   raftoral__sync_registry_response__field_descriptors,
   raftoral__sync_registry_response__field_indices_by_name,
   1,  raftoral__sync_registry_response__number_ranges,

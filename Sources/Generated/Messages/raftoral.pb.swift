@@ -296,15 +296,15 @@ public struct SyncRegistryRequest: WireMessage {
     /// Of a namespace to delete.
     public var deletedID: String
     /// Of namespaces whose records are wanted.
-    public var askedIDs: [String]
+    public var askedNumbers: [UInt32]
     public var comparesEndpoints: Bool
     /// Of group 1.
     public var endpointDigest: UInt64
 
-    public init(change: [UInt8] = [], deletedID: String = "", askedIDs: [String] = [], comparesEndpoints: Bool = false, endpointDigest: UInt64 = 0) {
+    public init(change: [UInt8] = [], deletedID: String = "", askedNumbers: [UInt32] = [], comparesEndpoints: Bool = false, endpointDigest: UInt64 = 0) {
         self.change = change
         self.deletedID = deletedID
-        self.askedIDs = askedIDs
+        self.askedNumbers = askedNumbers
         self.comparesEndpoints = comparesEndpoints
         self.endpointDigest = endpointDigest
     }
@@ -327,7 +327,7 @@ extension SyncRegistryRequest: ProtobufMessage {
         self.init(
             change: FieldReader.bytes(raw.pointee.change),
             deletedID: try FieldReader.text(raw.pointee.deleted_id, "raftoral.SyncRegistryRequest.deleted_id"),
-            askedIDs: try FieldReader.list(raw.pointee.n_asked_ids, raw.pointee.asked_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.SyncRegistryRequest.asked_ids") },
+            askedNumbers: FieldReader.numbers(raw.pointee.n_asked_numbers, raw.pointee.asked_numbers),
             comparesEndpoints: raw.pointee.compares_endpoints != 0,
             endpointDigest: raw.pointee.endpoint_digest)
     }
@@ -336,7 +336,7 @@ extension SyncRegistryRequest: ProtobufMessage {
     public func write(to writer: inout FieldWriter) {
         if self.endpointDigest != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.endpointDigest)) }
         if self.comparesEndpoints { writer.varint(4, self.comparesEndpoints ? 1 : 0) }
-        for element in self.askedIDs.reversed() { writer.text(3, element) }
+        if !self.askedNumbers.isEmpty { let mark = writer.count; for element in self.askedNumbers.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(3, since: mark) }
         if !self.deletedID.isEmpty { writer.text(2, self.deletedID) }
         if !self.change.isEmpty { writer.bytes(1, self.change) }
     }
@@ -346,7 +346,6 @@ extension SyncRegistryRequest: ProtobufMessage {
 public struct SyncRegistryResponse: WireMessage {
     /// Raftoral.engine.NamespaceRecord, also of frozen namespaces, with only what describes them.
     public var records: [[UInt8]]
-    public var hasDeleted: Bool
     /// Of all namespaces that the group has seen.
     public var highestNumber: UInt32
     /// Of its last split; 0: none.
@@ -355,9 +354,8 @@ public struct SyncRegistryResponse: WireMessage {
     /// By id, if the request compares endpoints and the digests differ.
     public var endpointDigests: [String: Int64]
 
-    public init(records: [[UInt8]] = [], hasDeleted: Bool = false, highestNumber: UInt32 = 0, planGroupID: GroupID = 0, endpointDigest: UInt64 = 0, endpointDigests: [String: Int64] = [:]) {
+    public init(records: [[UInt8]] = [], highestNumber: UInt32 = 0, planGroupID: GroupID = 0, endpointDigest: UInt64 = 0, endpointDigests: [String: Int64] = [:]) {
         self.records = records
-        self.hasDeleted = hasDeleted
         self.highestNumber = highestNumber
         self.planGroupID = planGroupID
         self.endpointDigest = endpointDigest
@@ -381,7 +379,6 @@ extension SyncRegistryResponse: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             records: try FieldReader.list(raw.pointee.n_records, raw.pointee.records) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
-            hasDeleted: raw.pointee.has_deleted != 0,
             highestNumber: raw.pointee.highest_number,
             planGroupID: try FieldReader.identifier(raw.pointee.plan_group_id, "raftoral.SyncRegistryResponse.plan_group_id"),
             endpointDigest: raw.pointee.endpoint_digest,
@@ -390,11 +387,10 @@ extension SyncRegistryResponse: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
-        if !self.endpointDigests.isEmpty { for (key, element) in FieldWriter.descending(self.endpointDigests) { let entry = writer.count; if element != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(6, since: entry) } }
-        if self.endpointDigest != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.endpointDigest)) }
-        if self.planGroupID.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.planGroupID.rawValue)) }
-        if self.highestNumber != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.highestNumber)) }
-        if self.hasDeleted { writer.varint(2, self.hasDeleted ? 1 : 0) }
+        if !self.endpointDigests.isEmpty { for (key, element) in FieldWriter.descending(self.endpointDigests) { let entry = writer.count; if element != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(5, since: entry) } }
+        if self.endpointDigest != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.endpointDigest)) }
+        if self.planGroupID.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.planGroupID.rawValue)) }
+        if self.highestNumber != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.highestNumber)) }
         for element in self.records.reversed() { writer.bytes(1, element) }
     }
 }

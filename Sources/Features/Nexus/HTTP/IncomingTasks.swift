@@ -45,7 +45,7 @@ final class IncomingTasks {
             timer.cancel()
             attempt.withdraw()
             // The request id makes a repetition safe.
-            if outcome.kind == .retry, workflows.engine.endpoints.isRemote(namespace) { return call.failAsMoved() }
+            if outcome.kind == .retry, workflows.engine.hasMoved(namespace) { return call.failAsMoved() }
             call.respond(
                 RunNexusTaskResponse(outcome: outcome.bounded.encoded(), isUntaken: wait > 0 && !attempt.isTaken))
         }

@@ -1,7 +1,9 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages
+import RaftoralOperatorMessages
 import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralTransport
@@ -33,10 +35,10 @@ struct NexusRoutes {
             action = { complete(exchange) }
             path = "/nexus/callback"
         } else if has("nexus/endpoints/*/services/*/*") {
-            action = { dispatch(exchange, target, names[4...]) { $0.endpoints[id: names[2]]?.spec } }
+            action = { dispatch(exchange, target, names[4...]) { findEndpoint(names[2], for: exchange, $0) } }
         } else if has("namespaces/*/task-queues/*/nexus-services/*/*") {
             let worker = Temporal.EndpointTarget.Worker(namespace: names[1], taskQueue: names[3])
-            action = { dispatch(exchange, target, names[5...]) { _ in .init(target: .init(variant: .worker(worker))) } }
+            action = { dispatch(exchange, target, names[5...]) { $0(.init(target: .init(variant: .worker(worker)))) } }
         } else {
             return false
         }
@@ -67,6 +69,25 @@ struct NexusRoutes {
         }
     }
 
+    private var isUndivided: Bool { workflows.group.membership.isUndivided }
+    private var patience: Nanoseconds { .milliseconds(workflows.node.limits.node.proposalTimeoutMilliseconds) }
+
+    /// A spare node has no copy of the endpoints, and that of a group without a leader may be old.
+    private func findEndpoint(
+        _ id: String, for exchange: HTTPExchange, _ body: @escaping (Temporal.EndpointSpec?) -> Void
+    ) {
+        guard !isUndivided else { return find(for: exchange, { $0.endpoints[id: id]?.spec }, body) }
+        let copy = workflows.engine.endpoints[id: id]?.spec
+        if let copy, workflows.group.leader != .none || workflows.group.id == .firstWorkflows { return body(copy) }
+        router.call(Temporal.GetNexusEndpointRequest(id: id), timeout: patience) { result in
+            switch result {
+            case .success(let answer): body(answer.endpoint?.spec)
+            case .failure(let status) where status.code == .notFound || status.code == .invalidArgument: body(nil)
+            case .failure(let status): if let copy { body(copy) } else { exchange.fail(status) }
+            }
+        }
+    }
+
     // MARK: - Completions
 
     /// The token is the sender's right: handlers outside have no role.
@@ -76,18 +97,15 @@ struct NexusRoutes {
         guard let kind = kinds[exchange.head[NexusHeader.state] ?? ""] else {
             return exchange.fail("BAD_REQUEST", "Nexus-Operation-State must be succeeded, failed or canceled")
         }
-        find(for: exchange, { $0.endpoints.reference(in: token) }) { reference in
-            guard let reference else {
-                return exchange.fail(
-                    "BAD_REQUEST",
-                    "invalid callback token: send the Nexus-Callback-* headers of the start, without that prefix")
-            }
-            exchange.audited?.target = target(of: reference)
+        check(token, for: exchange) { reference, namespace in
+            exchange.audited?.target = [
+                ("namespace", namespace), ("workflowId", reference.workflowID), ("requestId", reference.requestID),
+            ]
             exchange.readBody { body in
                 do throws(JSONFailure) {
                     let outcome = try Self.outcome(kind, exchange.head, body)
                     exchange.audited?.request = .other
-                    propose(.init(token: token, outcome: outcome.bounded), for: exchange)
+                    propose(.init(token: token, outcome: outcome.bounded), in: reference.namespace, for: exchange)
                 } catch {
                     exchange.fail("BAD_REQUEST", "the body cannot be read: \(error)")
                 }
@@ -95,9 +113,31 @@ struct NexusRoutes {
         }
     }
 
-    private func target(of reference: OperationReference) -> [(key: String, value: String)] {
-        let namespace = workflows.engine.namespaces[number: reference.namespace]?.name ?? ""
-        return [("namespace", namespace), ("workflowId", reference.workflowID), ("requestId", reference.requestID)]
+    /// Gives `body` the operation and the name of its namespace, or fails the exchange.
+    private func check(
+        _ token: String, for exchange: HTTPExchange, _ body: @escaping (OperationReference, String) -> Void
+    ) {
+        let refuse = {
+            exchange.fail(
+                "BAD_REQUEST",
+                "invalid callback token: send the Nexus-Callback-* headers of the start, without that prefix")
+        }
+        guard !isUndivided else {
+            return find(for: exchange, { $0.endpoints.reference(in: token) }) { reference in
+                guard let reference else { return refuse() }
+                body(reference, workflows.engine.namespaces[number: reference.namespace]?.name ?? "")
+            }
+        }
+        guard let reference = OperationReference(uncheckedToken: token) else { return refuse() }
+        let request = CompleteNexusOperationRequest(token: token, onlyChecksToken: true)
+        router.callGroup(.namespaceNumber(reference.namespace), request, timeout: patience, keepsTime: false) {
+            result in
+            switch result {
+            case .success(let answer): body(reference, answer.callerNamespace)
+            case .failure(let status) where status.code == .invalidArgument: refuse()
+            case .failure(let status): exchange.fail(status)
+            }
+        }
     }
 
     private static func outcome(_ kind: NexusOutcomeKind, _ head: HTTPRequestHead, _ body: [UInt8])
@@ -117,7 +157,16 @@ struct NexusRoutes {
         return outcome
     }
 
-    private func propose(_ completion: ExecutionCommand.CompleteOperation, for exchange: HTTPExchange) {
+    private func propose(
+        _ completion: ExecutionCommand.CompleteOperation, in namespace: Namespace.Number, for exchange: HTTPExchange
+    ) {
+        guard isUndivided else {
+            let request = CompleteNexusOperationRequest(token: completion.token, outcome: completion.outcome.encoded())
+            router.callGroup(.namespaceNumber(namespace), request, timeout: patience, keepsTime: false) { result in
+                if case .failure(let status) = result { exchange.fail(status) } else { exchange.answer(200) }
+            }
+            return
+        }
         workflows.group.propose(.completeOperation(completion)) { [answers = router.answers] result in
             if case .failure(let error) = result { return exchange.fail(error.status) }
             answers.pass(isAcknowledgement: true) { refusal in
@@ -137,14 +186,14 @@ struct NexusRoutes {
     /// - Parameter names: the service, the operation, and perhaps `cancel`.
     private func dispatch(
         _ exchange: HTTPExchange, _ target: RequestTarget, _ names: ArraySlice<String>,
-        to endpoint: @escaping (ExecutionMachine) -> Temporal.EndpointSpec?
+        to endpoint: (@escaping (Temporal.EndpointSpec?) -> Void) -> Void
     ) {
         let caller = exchange.caller(of: Self.methodPath)
         if let refusal = router.refusal(of: caller, needing: .operator_, in: nil) { return exchange.fail(refusal) }
         guard names.count == 2 || names.count == 3 && names.last == "cancel", !names.contains("") else {
             return exchange.fail("NOT_FOUND", "the path must end in SERVICE/OPERATION or SERVICE/OPERATION/cancel")
         }
-        find(for: exchange, endpoint) { spec in
+        endpoint { spec in
             guard let spec else { return exchange.fail("NOT_FOUND", "no Nexus endpoint has this id") }
             guard case .worker(let worker)? = spec.target?.variant else {
                 return exchange.fail("BAD_REQUEST", "the target of this endpoint is a URL: call that")
@@ -226,7 +275,7 @@ struct NexusRoutes {
             timeoutMilliseconds: timeout - min(timeout / 10, 1_000))
         let isCancellation = NexusTask(request: request, timeoutMilliseconds: 0).isCancellation
         exchange.audited?.request = .other
-        exchange.onCancel = router.call(task, timeout: .milliseconds(UInt64(timeout))) { result in
+        let respond: (Result<RunNexusTaskResponse, GRPCStatus>) -> Void = { result in
             switch result {
             case .success(let answer):
                 let outcome = (try? NexusOutcome(decoding: answer.outcome)) ?? .upstreamTimeout
@@ -234,5 +283,11 @@ struct NexusRoutes {
             case .failure(let status): exchange.fail(status)
             }
         }
+        let limit = Nanoseconds.milliseconds(UInt64(timeout))
+        exchange.onCancel =
+            isUndivided
+            ? router.call(task, timeout: limit, completion: respond)
+            : router.callGroup(
+                .namespace(worker.namespace), task, timeout: limit, keepsTime: false, completion: respond)
     }
 }

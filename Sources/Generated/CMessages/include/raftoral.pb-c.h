@@ -330,8 +330,8 @@ struct  Raftoral__SyncRegistryRequest
   /*
    * of namespaces whose records are wanted
    */
-  size_t n_asked_ids;
-  char **asked_ids;
+  size_t n_asked_numbers;
+  uint32_t *asked_numbers;
   protobuf_c_boolean compares_endpoints;
   /*
    * of group 1
@@ -365,7 +365,6 @@ struct  Raftoral__SyncRegistryResponse
    */
   size_t n_records;
   ProtobufCBinaryData *records;
-  protobuf_c_boolean has_deleted;
   /*
    * of all namespaces that the group has seen
    */
@@ -383,7 +382,7 @@ struct  Raftoral__SyncRegistryResponse
 };
 #define RAFTORAL__SYNC_REGISTRY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__sync_registry_response__descriptor) \
-    , 0,NULL, 0, 0, 0, 0, 0,NULL }
+    , 0,NULL, 0, 0, 0, 0,NULL }
 
 
 struct  Raftoral__ForwardedCall

@@ -129,12 +129,18 @@ struct NexusRoutes {
             }
         }
         guard let reference = OperationReference(uncheckedToken: token) else { return refuse() }
+        if workflows.engine.endpoints.reference(in: token) != nil {
+            let places = workflows.group.membership.claims.lazy.flatMap(\.namespaces)
+            let own = workflows.engine.namespaces[number: reference.namespace]?.name
+            return body(reference, own ?? places.first { $0.number == reference.namespace }?.name ?? "")
+        }
+        // Only the group that has made the token is sure to have its key.
         let request = CompleteNexusOperationRequest(token: token, onlyChecksToken: true)
         router.callGroup(.namespaceNumber(reference.namespace), request, timeout: patience, keepsTime: false) {
             result in
             switch result {
             case .success(let answer): body(reference, answer.callerNamespace)
-            case .failure(let status) where status.code == .invalidArgument: refuse()
+            case .failure(let status) where status.code == .invalidArgument || status.code == .notFound: refuse()
             case .failure(let status): exchange.fail(status)
             }
         }

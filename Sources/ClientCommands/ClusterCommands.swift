@@ -101,10 +101,15 @@ package enum ClusterCommands {
             commandName: "transfer-leader", abstract: "Transfer the leadership of a group to a node.")
         @OptionGroup var options: ClientOptions
         @Argument(help: "The node's id.") var node: UInt64
-        @Option(help: "The group: 0 has the membership, 1 workflows and variables.")
-        var group: UInt64 = GroupID.firstWorkflows.rawValue
+        @Option(help: "The group: 0 has the membership, the others have workflows. Default: the node's workflow group.")
+        var group: UInt64?
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
+            var group = self.group ?? GroupID.firstWorkflows.rawValue
+            if self.group == nil {
+                let members = try await client.call(ClusterStatusRequest()).members
+                group = members.first { $0.nodeID == NodeID(node) && !$0.isSpare }?.group.rawValue ?? group
+            }
             _ = try await client.call(TransferLeaderRequest(groupID: GroupID(group), nodeID: NodeID(node)))
             client.report(
                 ["groupID": group, "nodeID": node],

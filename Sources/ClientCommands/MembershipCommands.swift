@@ -11,34 +11,54 @@ extension ClusterCommands {
         @OptionGroup var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let asked = try await client.call(ClusterStatusRequest())
+            let asked = try await client.call(ClusterStatusRequest(allGroups: true))
             if options.output == .json {
                 Console.json(ClusterView(asked))
                 return try ClusterCommands.requireLeaders(asked)
             }
             var problems = ClusterCommands.DiskProblems(asked)
-            let leaders = await MembershipWatch(client, asked).views { problems.add($0) }
+            let watch = MembershipWatch(client, asked)
+            let leaders = await watch.views { problems.add($0) }
             let groups = asked.groups.map(\.groupID)
-            let rows = asked.members.map { member in
-                ["\(member.nodeID)", member.address, member.protocolLevel == 0 ? "-" : "\(member.protocolLevel)"]
-                    + groups.map {
-                        part(of: member.nodeID, in: leaders[$0], isNonVoter: member.isNonVoter) ?? "joining"
-                    }
-            }
-            // Removed, and still counted by a group that cannot do without them.
-            let leaving = Set(leaders.values.flatMap(\.status.replicas).map(\.nodeID)).subtracting(
-                asked.members.map(\.nodeID))
-            let leavingRows = leaving.ordered().map { node in
-                ["\(node)", "removed", "-"] + groups.map { part(of: node, in: leaders[$0]) ?? "-" }
-            }
             Console.out("cluster \(asked.clusterID), protocol level \(asked.protocolLevel)")
-            Console.table(["ID", "ADDRESS", "LEVEL"] + groups.map { "GROUP \($0)" }, rows + leavingRows)
+            show(watch, leaders)
             problems.print()
             for group in groups {
                 if let view = leaders[group], !view.isLeaders { Console.error("! \(view.limits)") }
             }
             let leaderless = groups.filter { leaders[$0] == nil }
             if !leaderless.isEmpty { throw .noLeader(of: leaderless) }
+        }
+
+        private func show(_ watch: MembershipWatch, _ leaders: [GroupID: GroupView]) {
+            let showsZones = watch.isDivided || watch.members.contains { !$0.givenZone.isEmpty }
+            func row(_ first: [String], zone: String, _ directory: String, group: String, _ role: String) -> [String] {
+                var cells = first
+                if showsZones { cells.append(zone) }
+                return cells + (watch.isDivided ? [directory, group, role] : [directory, role])
+            }
+            var rows = watch.members.map { member in
+                let parts = [GroupID.membership, member.group].map {
+                    part(of: member.nodeID, in: leaders[$0], isNonVoter: member.isNonVoter) ?? "joining"
+                }
+                let plan = member.plannedGroupID == 0 ? "-" : "reserved for group \(member.plannedGroupID)"
+                return row(
+                    ["\(member.nodeID)", member.address, member.protocolLevel == 0 ? "-" : "\(member.protocolLevel)"],
+                    zone: member.zone, parts[0], group: member.isSpare ? "spare" : "\(member.group)",
+                    member.isSpare ? plan : parts[1])
+            }
+            // Removed, and still counted by a group that cannot do without them.
+            let counted = Set(leaders.values.flatMap(\.status.replicas).map(\.nodeID))
+            for node in counted.ordered() where watch.member(node) == nil {
+                let group = leaders.keys.filter { $0 != .membership && part(of: node, in: leaders[$0]) != nil }.min()
+                let parts = [GroupID.membership, group ?? .firstWorkflows].map {
+                    part(of: node, in: leaders[$0]) ?? "-"
+                }
+                rows.append(
+                    row(["\(node)", "removed", "-"], zone: "-", parts[0], group: group?.description ?? "-", parts[1]))
+            }
+            let role = watch.isDivided ? "ROLE" : "GROUP 1"
+            Console.table(row(["ID", "ADDRESS", "LEVEL"], zone: "ZONE", "GROUP 0", group: "GROUP", role), rows)
         }
 
         /// Nil when it has none.
@@ -75,7 +95,8 @@ extension ClusterCommands {
             abstract: "Replace a node, which may be up or down, by another one that has joined.",
             discussion: """
                 Start the new node first: raftoral serve --peers …. This command waits until it has caught up in every group, \
-                then removes the old one. It can be repeated at any time.
+                then removes the old one. A spare node first joins the group of the old one. The command can be \
+                repeated at any time.
                 """)
         @OptionGroup var options: ClientOptions
         @OptionGroup var removal: RemovalOptions
@@ -88,14 +109,20 @@ extension ClusterCommands {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let watch = MembershipWatch(client, try await client.call(ClusterStatusRequest()))
-            guard watch.members.contains(where: { $0.nodeID == NodeID(new) }) else {
+            guard let successor = watch.member(NodeID(new)) else {
                 throw ClientFailure(
                     "there is no node \(new) in the cluster"
                         + "\n  • Start it first: raftoral serve --peers ADDRESS …; it prints its id.", .notFound)
             }
+            let group = watch.member(NodeID(old))?.group ?? successor.group
+            if group != successor.group, group != .spare {
+                try await client.write(AssignNodeRequest(nodeID: successor.nodeID, groupID: group))
+            }
             let end = client.environment.clock.now + .seconds(max(1, removal.wait))
-            try await watch.wait(until: end, "node \(new) to catch up", "node \(new) has not caught up") { view in
-                !(view.isLeaders && view.status.hasCaughtUp(NodeID(new)))
+            try await watch.wait(until: end, "node \(new) to catch up", "node \(new) has not caught up", needed: group)
+            { view in
+                [GroupID.membership, group].contains(view.status.groupID)
+                    && !(view.isLeaders && view.status.hasCaughtUp(NodeID(new)))
             }
             if options.output == .table { Console.out("node \(new) has caught up") }
             try await removal.remove(NodeID(old), client, watch)
@@ -122,7 +149,8 @@ struct RemovalOptions: ParsableArguments {
         if wait > 0 {
             let end = client.environment.clock.now + .seconds(wait)
             try await watch.wait(
-                until: end, "the groups to continue without node \(node)", "node \(node) is removed, but still needed"
+                until: end, "the groups to continue without node \(node)", "node \(node) is removed, but still needed",
+                needed: watch.member(node)?.group
             ) { view in view.status.replicas.contains { $0.nodeID == node } }
         }
         client.report(["removedNodeID": node.rawValue], "node \(node) is removed")

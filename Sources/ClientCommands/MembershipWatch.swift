@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
 
 /// A group as one node sees it.
@@ -28,6 +29,11 @@ struct MembershipWatch {
         members = asked.members
     }
 
+    /// No node has all groups, but each asks their leaders.
+    var isDivided: Bool { members.contains { $0.group != .firstWorkflows } }
+
+    func member(_ node: NodeID) -> ClusterMember? { members.first { $0.nodeID == node } }
+
     /// By group; without those that have no leader now. Of two that both say so, the one of the later term.
     ///
     /// The nodes' names for each other may mean nothing to this machine: the addresses that the command was given count as
@@ -37,20 +43,22 @@ struct MembershipWatch {
         var others: [ClusterStatusResponse] = []
         var seen: Set<HostPort> = []
         let given = client.options.address.addresses
-        for address in members.compactMap({ HostPort($0.address) }) + given where seen.insert(address).inserted {
+        let known = members.compactMap { HostPort($0.address) }
+        for address in isDivided ? given + known : known + given where seen.insert(address).inserted {
             guard
                 let status = try? await client.call(
-                    ClusterStatusRequest(), at: address, timeout: min(5, client.options.timeout))
+                    ClusterStatusRequest(allGroups: isDivided), at: address, timeout: min(5, client.options.timeout))
             else { continue }
             others.append(status)
             visit(status)
-            for group in status.groups where group.leaderNodeID == status.nodeID {
+            for group in status.groups where group.role == .leader {
                 if let known = views[group.groupID], known.status.term > group.term { continue }
                 views[group.groupID] = GroupView(status: group, isLeaders: true, leaderAddress: status.address)
             }
             // The rest may be dead, and would only take time.
             let isComplete = status.groups.allSatisfy { $0.term <= views[$0.groupID]?.status.term ?? 0 }
             if views.count == status.groups.count, isComplete { break }
+            if isDivided, views[.membership] != nil { break }
         }
         for status in others {
             for group in status.groups where views[group.groupID] == nil && group.leaderNodeID != .none {
@@ -62,15 +70,18 @@ struct MembershipWatch {
     }
 
     /// Waits until no group is `unfinished`, and tells which are whenever that changes.
+    /// - Parameter needed: with several groups, the one that must have a leader.
     func wait(
-        until deadline: Nanoseconds, _ what: String, _ failure: String, unfinished: (GroupView) -> Bool
+        until deadline: Nanoseconds, _ what: String, _ failure: String, needed: GroupID?,
+        unfinished: (GroupView) -> Bool
     ) async throws(ClientFailure) {
         var told = ""
         while true {
             let views = await views()
             let left = views.values.filter(unfinished)
             // Group 0 always exists; without its leader nothing is known.
-            if views[.membership] != nil, left.isEmpty { return }
+            let isKnown = !isDivided || needed == .spare || views[needed ?? .membership] != nil
+            if views[.membership] != nil, left.isEmpty, isKnown { return }
             let names = left.map(\.status.groupID).ordered().map { "group \($0)" }.joined(separator: ", ")
             let limits = left.first { !$0.isLeaders }.map { "; \($0.limits)" } ?? ""
             let state = (names.isEmpty ? "no leader is known" : names) + limits

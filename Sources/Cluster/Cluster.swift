@@ -49,6 +49,8 @@ public final class Cluster {
     private let watch: ClusterWatch
     private let fenceKeeper: FenceKeeper
     private let operators: ClusterService
+    private let listing: GroupListing
+    private let leaderSpread: LeaderSpread
     let replicas: ReplicaKeeper
     private let splits: SplitKeeper
     /// Nil once this cluster is closed.
@@ -116,7 +118,9 @@ public final class Cluster {
         watch = ClusterWatch(node: node, groups: groups, peers: peers)
         operators = ClusterService(
             node: node, groups: groups, membershipGroup: membershipGroup, peers: peers, disk: disk,
-            reconciler: reconciler)
+            reconciler: reconciler, survey: GroupSurvey(node: node, peers: peers))
+        listing = GroupListing(cluster: operators, group: localGroup, images: snapshotSender)
+        leaderSpread = LeaderSpread(node: node, group: groups[1], peers: peers, admission: admission, disk: disk)
         router = Router(server: server, group: localGroup, environment: node.environment, limits: node.limits)
         readiness = Readiness(
             localGroup, groups: groups, disk: disk, reconciler: reconciler, router: router, fence: fence)
@@ -217,6 +221,8 @@ public final class Cluster {
         router.serve { [snapshotSender] call, request in call.complete(snapshotSender.offer(request)) }
         stores.verifier.register(on: router, localGroup)
         operators.register(on: router)
+        listing.register(on: router)
+        GroupChanges(cluster: operators).register(on: router)
         router.serve(MeetService(cluster: operators, readiness: readiness).meet)
         backups.register(on: router)
         fenceKeeper.register(on: router)
@@ -452,6 +458,8 @@ public final class Cluster {
         disk.watch(now)
         admission.tick(now: now)
         watch.watch(now)
+        listing.sampleLoad(now: now)
+        leaderSpread.reconcile(now: now)
         if localGroup.isLeader {
             localGroup.raft.watchLogs(now)
             // A poll that a cut-off node has forwarded would take a task, which then waits for its timeout.

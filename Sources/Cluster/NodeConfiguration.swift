@@ -106,10 +106,27 @@ public struct NodeConfiguration: Sendable {
     /// The highest value of `--bootstrap-expect`.
     package static let founderCountMax = 5
 
+    /// The name of a zone.
+    static let zoneByteCountMax = 255
+
+    var avoidsFirstGroup: Bool { isSpare || (group ?? .firstWorkflows) != .firstWorkflows }
+    var onlyJoins: Bool { isNonVoter || avoidsFirstGroup }
+
+    package static func problem(withZone zone: String) -> String? {
+        let isValid = (1...zoneByteCountMax).contains(zone.utf8.count) && zone.utf8.allSatisfy { $0 > 32 && $0 < 127 }
+        return isValid ? nil : "--zone has from 1 to \(zoneByteCountMax) printable ASCII characters, and no spaces."
+    }
+
     /// Says which of the settings for finding a cluster contradict each other.
     package var membershipProblem: String? {
         if bootstrap, isNonVoter {
             return "The first node of a cluster votes: give --non-voter with --peers, not --bootstrap."
+        }
+        if let zone, let problem = Self.problem(withZone: zone) { return problem }
+        if isSpare, group != nil { return "A spare node is in no group: give --spare or --group." }
+        if group == .membership { return "--group is from 1. Every node is in group 0." }
+        if bootstrap, avoidsFirstGroup {
+            return "The first node of a cluster is in group 1: give --spare or --group with --peers, not --bootstrap."
         }
         guard let count = bootstrapExpect else { return nil }
         let countMax = min(Self.founderCountMax, limits.node.voterCountMax)

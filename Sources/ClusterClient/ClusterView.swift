@@ -13,6 +13,11 @@ public struct ClusterView: Encodable {
         var nonVoter: Bool?
         /// The node that has joined at its address, and replaces it.
         var successorNodeID: UInt64?
+        /// Nil unless it runs with `--zone`.
+        var zone: String?
+        /// Nil for a spare node, and while all members are in group 1.
+        var groupID: UInt64?
+        var spare: Bool?
     }
 
     struct Replica: Encodable {
@@ -50,11 +55,15 @@ public struct ClusterView: Encodable {
         address = status.address
         version = status.version
         protocolLevel = status.protocolLevel
+        let isDivided = status.members.contains { $0.group != .firstWorkflows }
         members = status.members.map {
             Member(
                 nodeID: $0.nodeID.rawValue, address: $0.address, protocolLevel: $0.protocolLevel,
                 diskProblem: $0.diskProblem.isEmpty ? nil : $0.diskProblem, nonVoter: $0.isNonVoter ? true : nil,
-                successorNodeID: $0.successorNodeID == .none ? nil : $0.successorNodeID.rawValue)
+                successorNodeID: $0.successorNodeID == .none ? nil : $0.successorNodeID.rawValue,
+                zone: $0.givenZone.isEmpty ? nil : $0.givenZone,
+                groupID: isDivided && !$0.isSpare ? $0.group.rawValue : nil,
+                spare: $0.isSpare ? true : nil)
         }
         groups = status.groups.map { group in
             Group(

@@ -79,7 +79,7 @@ extension MembershipState {
 
 /// Where calls for a namespace go first. Only a group's own state says what it owns.
 package struct NamespaceMap {
-    private var byName: [String: (number: UInt32, group: GroupID)] = [:]
+    private var byName: [UTF8Key: (number: UInt32, group: GroupID)] = [:]
     private var byNumber: [UInt32: GroupID] = [:]
 
     /// A name that is registered again gets a higher number, and a namespace moves only to a higher group.
@@ -87,16 +87,17 @@ package struct NamespaceMap {
         for claim in claims {
             for place in claim.namespaces {
                 byNumber[place.number] = max(byNumber[place.number] ?? claim.groupID, claim.groupID)
-                if let known = byName[place.name], (known.number, known.group) > (place.number, claim.groupID) {
+                if let known = byName[UTF8Key(place.name)], (known.number, known.group) > (place.number, claim.groupID)
+                {
                     continue
                 }
-                byName[place.name] = (place.number, claim.groupID)
+                byName[UTF8Key(place.name)] = (place.number, claim.groupID)
             }
         }
     }
 
     package func group(ofNamespace name: String) -> GroupID {
-        byName[name.isEmpty ? defaultNamespace : name]?.group ?? .firstWorkflows
+        byName[UTF8Key(name.isEmpty ? defaultNamespace : name)]?.group ?? .firstWorkflows
     }
 
     package func group(ofNamespace number: UInt32) -> GroupID { byNumber[number] ?? .firstWorkflows }

@@ -29,6 +29,10 @@ struct NodeOptions: ParsableArguments {
     var advertiseAddress: HostPort?
 
     @Option(
+        help: "What fails together with this node, such as a rack. Voters are spread over zones. Default: its host.")
+    var zone: String?
+
+    @Option(
         help: "Where to serve metrics, health and state over HTTP/1.1: HOST:PORT. Default: not served.",
         transform: HostPort.argument)
     var adminAddress: HostPort?
@@ -62,6 +66,7 @@ struct NodeOptions: ParsableArguments {
 
     func validate() throws {
         if let mistake = http.codecMistake { try FlagRules.refuse(mistake) }
+        if let zone, let problem = NodeConfiguration.problem(withZone: zone) { try FlagRules.refuse(problem) }
         if clientAddress == address, address.port != 0 {
             try FlagRules.refuse("--client-address is a second port: give it another one than --address.")
         }
@@ -78,6 +83,7 @@ struct NodeOptions: ParsableArguments {
             address: address, dataDirectory: dataDirectory, advertisedAddress: advertiseAddress,
             hostName: ProcessInfo.processInfo.hostName)
         configuration.clientAddress = clientAddress
+        configuration.zone = zone
         configuration.archive = archiving.configuration
         configuration.coldStorage = coldStorage
         configuration.abandonedArchiveIndex = archiving.abandonArchive

@@ -22,6 +22,12 @@ struct ServeCommand: NodeCommand {
     @Flag(help: "Keep all data and serve clients, but never vote or lead.")
     var nonVoter = false
 
+    @Flag(help: "Join without a workflow group, and forward all calls until a new group takes this node.")
+    var spare = false
+
+    @Option(help: "The workflow group to join. Default: that of the member at this address, or else group 1.")
+    var group: UInt64?
+
     @Option(
         name: .shortAndLong, help: "Addresses of nodes of the cluster to join, separated by commas.",
         transform: PeerList.argument)
@@ -55,6 +61,8 @@ struct ServeCommand: NodeCommand {
         configuration.bootstrap = bootstrap
         configuration.bootstrapExpect = bootstrapExpect
         configuration.isNonVoter = nonVoter
+        configuration.isSpare = spare
+        configuration.group = group.map { GroupID($0) }
         configuration.peers = peers.addresses
         configuration.nodeID = nodeID.map { NodeID($0) }
     }

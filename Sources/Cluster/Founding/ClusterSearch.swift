@@ -39,7 +39,7 @@ final class ClusterSearch {
             token: token, address: address.description, protocolLevel: configuration.protocolLevel,
             startedMilliseconds: environment.clock.wallMilliseconds)
         var rule = FoundingRule(
-            own: own, founderCount: founderCount, isNonVoter: configuration.isNonVoter, bugs: configuration.injectedBugs
+            own: own, founderCount: founderCount, isNonVoter: configuration.onlyJoins, bugs: configuration.injectedBugs
         )
         if let record = try FoundingFile(configuration, environment).record(), !rule.bugs.contains(.forgetsPromise),
             let promised = record.roster.founders.first(where: { $0.token == token })
@@ -126,7 +126,7 @@ final class ClusterSearch {
         do throws(NodeError) {
             let status = try await starter.status(of: found, discovery, deadline: 0)
             // Such a cluster replaces nobody by itself, so the former member leaves first, as in a repair.
-            if status.protocolLevel < MembershipMachine.successorLevel, !configuration.isNonVoter {
+            if status.protocolLevel < MembershipMachine.successorLevel, !configuration.onlyJoins {
                 for former in status.members where former.address == address.description {
                     try await starter.leave(former.nodeID, found, discovery, deadline: 0)
                 }

@@ -18,6 +18,7 @@ struct FoundingRule {
 
     var own: Founder
     var founderCount: Int
+    /// The node would be no voter of group 1.
     var isNonVoter = false
     var record = FoundingRecord(roster: Roster())
     var bugs: NodeInjectedBugs = []
@@ -94,7 +95,7 @@ struct FoundingRule {
         let founders = roster.founders
         guard round.failures.isEmpty else { return "no answer from \(round.failures.joined(separator: ", "))" }
         guard founders.contains(own) else {
-            let cause = isNonVoter ? "has --non-voter" : "is not among --peers"
+            let cause = isNonVoter ? "has --non-voter, --spare or --group" : "is not among --peers"
             return "the peers have not founded the cluster yet, and this node only joins, because it \(cause)"
         }
         if let other = round.answers.first(where: { !$0.isNonVoter && $0.founderCount != founderCount }) {

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralRaft
 import RaftoralRouter
@@ -9,12 +10,25 @@ struct MeetService {
     let readiness: Readiness
 
     func meet(_ call: any ServiceCall, _ request: MeetRequest) {
+        let state = cluster.peers.membership.state
+        let id = request.groupIDs.max() ?? .firstWorkflows
+        guard isReleased(request), !state.isUndivided, state.workflowGroups.contains(id) else {
+            return answer(call, isCallerReleased: isReleased(request))
+        }
+        // Only the caller's own workflow group knows whether it still needs the caller.
+        cluster.survey.call(DescribeGroupRequest(), in: id) { result in
+            let replicas = (try? result.get())?.summary.status?.replicas
+            answer(call, isCallerReleased: replicas?.contains { $0.nodeID == request.nodeID } == false)
+        }
+    }
+
+    private func answer(_ call: any ServiceCall, isCallerReleased: Bool) {
         let membership = cluster.peers.membership
         call.respond(
             MeetResponse(
                 node: Founder(token: membership.member(cluster.node.id)?.requestID ?? ""),
                 roster: (try? Roster(decoding: membership.state.roster)) ?? Roster(), member: cluster.discoveryResponse,
-                isCallerReleased: isReleased(request), hasElected: cluster.groups.contains { $0.core.lastIndex > 1 }))
+                isCallerReleased: isCallerReleased, hasElected: cluster.groups.contains { $0.core.lastIndex > 1 }))
     }
 
     /// The caller deletes its data on this word, so only a node that is up to date in a working cluster gives it.

@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralMessages
+import RaftoralRaft
 import RaftoralRouter
 import RaftoralTransport
 
@@ -12,14 +13,20 @@ struct ClusterService {
     let peers: PeerTable
     let disk: DiskMonitor
     let reconciler: MembershipReconciler
+    let survey: GroupSurvey
 
     /// The address and the request id of a joining node.
     static let textByteCountMax = 512
     static let nonVoterRefusal = "--non-voter needs a release after 0.3.0 on all members: upgrade them first"
+    static let groupsRefusal = "spare nodes and groups need a release after 0.3.0 on all members: upgrade them first"
 
     func register(on router: Router) {
+        survey.router = router
         router.serve { (call, _: DiscoveryRequest) in call.respond(discoveryResponse) }
-        router.serve { (call, _: ClusterStatusRequest) in call.respond(status) }
+        router.serve { (call, request: ClusterStatusRequest) in
+            guard request.allGroups, !peers.membership.isUndivided else { return call.respond(status) }
+            survey.complete(status) { call.respond($0) }
+        }
         router.serve(join)
         router.serve(remove(_:_:))
         router.serve(transferLeader)
@@ -37,17 +44,48 @@ struct ClusterService {
         guard !request.isNonVoter || peers.membership.knowsSuccessors else {
             return call.fail(.failedPrecondition, Self.nonVoterRefusal)
         }
+        guard call.accept(unless: Self.placementProblem(of: request)) else { return }
+        let knowsGroups = peers.membership.knowsGroups
+        guard knowsGroups || !request.isSpare && !request.refoundsGroup && request.groupID <= .firstWorkflows else {
+            // A node that has just joined does not know the level yet.
+            return call.fail(
+                peers.membership.state.members.isEmpty ? .unavailable : .failedPrecondition, Self.groupsRefusal)
+        }
         // The entry may be proposed twice, after a change of the leader: without an id it would add two members.
         let requestID = request.requestID.isEmpty ? node.makeRequestID() : request.requestID
         let add = MembershipCommand.Add(
             address: address.description, nodeID: request.nodeID, requestID: requestID,
             aboveNodeID: request.highestKnownNodeID, protocolLevel: request.protocolLevel,
-            isNonVoter: request.isNonVoter)
-        change(.add(add), call) { result in
+            isNonVoter: request.isNonVoter, zone: knowsGroups ? request.zone : "", isSpare: request.isSpare,
+            groupID: knowsGroups ? request.groupID : 0)
+        guard request.refoundsGroup else { return admit(.add(add), call) }
+        let refounding = MembershipCommand.refoundGroup(.init(member: add, origin: request.origin))
+        if peers.membership.hasJoined(requestID) { return admit(refounding, call) }
+        survey.call(DescribeGroupRequest(), in: request.groupID) { result in
+            guard case .success(let answer) = result else { return admit(refounding, call) }
+            call.fail(
+                .failedPrecondition,
+                "group \(request.groupID) works, with node \(answer.summary.leaderNodeID) as its leader: to add a node, "
+                    + "start an empty one with --group \(request.groupID); to replace the group's data, stop its nodes first"
+            )
+        }
+    }
+
+    private static func placementProblem(of request: JoinRequest) -> String? {
+        if request.origin.utf8.count > textByteCountMax { return "origin has more than \(textByteCountMax) bytes" }
+        if request.isSpare, request.groupID != 0 { return "a spare node is in no group: set is_spare or group_id" }
+        if request.refoundsGroup, request.isNonVoter {
+            return "the first node of a group votes: leave is_non_voter out"
+        }
+        return request.zone.isEmpty ? nil : NodeConfiguration.problem(withZone: request.zone)
+    }
+
+    private func admit(_ command: MembershipCommand, _ call: any ServiceCall) {
+        change(command, call) { result in
             guard case .added(let id) = result else { return nil }
             return JoinResponse(
                 nodeID: id, clusterID: node.clusterID, members: clusterMembers,
-                groupIDs: peers.membership.state.groupIDs
+                groupIDs: peers.membership.member(id)?.groupIDs ?? [.membership]
             ).encoded()
         }
     }
@@ -83,8 +121,8 @@ struct ClusterService {
         }
     }
 
-    /// The pause before a node tries again to have a member removed.
-    private static let retryPause = Nanoseconds.milliseconds(100)
+    /// The pause before a node tries again to change the membership.
+    static let retryPause = Nanoseconds.milliseconds(100)
 
     private func retry(_ call: any ServiceCall, _ request: RemoveRequest, until deadline: Nanoseconds, _ reason: String)
     {
@@ -95,12 +133,30 @@ struct ClusterService {
     }
 
     private func removeAsLeader(_ call: any ServiceCall, _ request: RemoveRequest) {
+        let state = peers.membership.state
+        guard !request.isForced, !state.isUndivided, let id = state.group(ofNode: request.nodeID), id != .spare,
+            id != state.group(ofNode: node.id)
+        else { return removeAsLeader(call, request, other: nil) }
+        survey.call(ClusterStatusRequest(), in: id) { result in
+            guard membershipGroup.isLeader else {
+                return call.fail(.unavailable, "node \(node.id) does not lead group 0 any more")
+            }
+            let replicas = (try? result.get())?.groups.first { $0.groupID == id }?.replicas ?? []
+            var voters = replicas.filter(\.isVoter).map(\.nodeID)
+            if voters.isEmpty { voters = state.members(of: id).filter { !$0.isNonVoter }.map(\.nodeID) }
+            removeAsLeader(call, request, other: (id, ConfState(voters: voters)))
+        }
+    }
+
+    private func removeAsLeader(
+        _ call: any ServiceCall, _ request: RemoveRequest, other: (id: GroupID, configuration: ConfState)?
+    ) {
         if request.isOnlyIfSilent, peers.membership.member(request.nodeID) != nil, !isSilent(request.nodeID) {
             // It may have ended a moment ago: the caller tries again.
             return call.fail(.unavailable, "node \(request.nodeID) still runs")
         }
         if !request.isForced, peers.membership.member(request.nodeID) != nil,
-            let (group, forecast) = reconciler.groupThatWouldStop(without: request.nodeID)
+            let (group, forecast) = reconciler.groupThatWouldStop(without: request.nodeID, other: other)
         {
             return call.fail(
                 .failedPrecondition,
@@ -108,7 +164,9 @@ struct ClusterService {
                     + "\(forecast.staying), too few to go on: bring the others back or remove those that are dead first"
             )
         }
-        change(.remove(MembershipCommand.Remove(nodeID: request.nodeID)), call) { result in
+        // Only a repair asks for silence. Its node drops its data next, and with that the knowledge of its group.
+        let keepsVacancy = request.isOnlyIfSilent && !peers.membership.isUndivided
+        change(.remove(MembershipCommand.Remove(nodeID: request.nodeID, keepsVacancy: keepsVacancy)), call) { result in
             result == .done ? RemoveResponse().encoded() : nil
         }
     }
@@ -120,7 +178,7 @@ struct ClusterService {
         return isSettled && !peers.isAlive(member, now)
     }
 
-    private func change(
+    func change(
         _ command: MembershipCommand, _ call: any ServiceCall, response: @escaping (MembershipResult) -> [UInt8]?
     ) {
         membershipGroup.propose(command) { outcome in
@@ -133,7 +191,13 @@ struct ClusterService {
     }
 
     func transferLeader(_ call: any ServiceCall, _ request: TransferLeaderRequest) {
-        guard let group = groups[request.groupID] else {
+        let state = peers.membership.state
+        if !state.isUndivided, state.workflowGroups.contains(request.groupID), !call.isForwarded,
+            groups[request.groupID] == nil
+        {
+            return survey.call(request, in: request.groupID) { call.complete($0) }
+        }
+        guard request.groupID != .spare, let group = groups[request.groupID] else {
             return call.fail(.notFound, "there is no group \(request.groupID)")
         }
         guard group.configuration.voters.contains(request.nodeID) else {
@@ -161,7 +225,8 @@ extension MembershipResult {
             GRPCStatus(
                 code: .failedPrecondition,
                 message: "the joiner's program is too old: the cluster is at protocol level \(needed)")
-        case .added, .done: GRPCStatus(code: .internalError, message: "unexpected result \(self)")
+        case .refused(let reason): GRPCStatus(.failedPrecondition, reason)
+        case .added, .group, .done: GRPCStatus(code: .internalError, message: "unexpected result \(self)")
         }
     }
 }
@@ -179,22 +244,24 @@ extension ClusterService {
     var status: ClusterStatusResponse {
         ClusterStatusResponse(
             nodeID: node.id, clusterID: node.clusterID, address: node.address.description, version: Version.text,
-            members: clusterMembers, groups: groups.map { status(of: $0) },
+            members: clusterMembers, groups: groups.filter { $0.id != .spare }.map { status(of: $0) },
             protocolLevel: peers.membership.state.protocolLevel,
             isDevelopment: node.configuration.isDevelopment || node.configuration.development != nil)
     }
 
-    private var clusterMembers: [ClusterMember] {
+    var clusterMembers: [ClusterMember] {
         let now = node.clock.now
         return peers.membership.state.members.map {
             ClusterMember(
                 nodeID: $0.nodeID, address: $0.address, protocolLevel: $0.protocolLevel,
                 diskProblem: disk.problem(of: $0.nodeID, now) ?? "", isNonVoter: $0.isNonVoter,
-                successorNodeID: $0.successorNodeID)
+                successorNodeID: $0.successorNodeID, givenZone: $0.givenZone, isSpare: $0.isSpare,
+                otherGroupID: $0.otherGroupID,
+                plannedGroupID: $0.isSpare ? peers.membership.state.plan(ofNode: $0.nodeID)?.groupID ?? 0 : 0)
         }
     }
 
-    private func status(of group: RaftGroup) -> GroupStatus {
+    func status(of group: RaftGroup) -> GroupStatus {
         let now = node.clock.now
         let progress = Dictionary(uniqueKeysWithValues: group.core.status.progress.map { ($0.id, $0) })
         let replicas = group.members.map { member in

@@ -1,5 +1,6 @@
 import Logging
 import RaftoralBase
+import RaftoralClusterClient
 
 /// Logs changes of leaders, and members that stop answering. Each change is logged once, and noted for the page.
 final class ClusterWatch {
@@ -24,11 +25,13 @@ final class ClusterWatch {
     /// Called a few times a second: compares what is with what was reported last.
     func watch(_ now: Nanoseconds) {
         guard node.phase == .running else { return }
-        for group in groups { watchLeader(of: group, now) }
+        for group in groups where group.id != .spare { watchLeader(of: group, now) }
         watchMembers()
-        // Only leaders hear of everybody, and a new one has heard of nobody yet.
+        // Only leaders hear all members of their groups, and a new one has heard of nobody yet.
         let patience = Nanoseconds.milliseconds(node.limits.node.ownerFailureMilliseconds)
-        if groups.contains(where: { $0.isLeader && now >= $0.leadingSince + patience }) { watchPeers(now) }
+        if let led = groups.first(where: { $0.isLeader && now >= $0.leadingSince + patience }) {
+            watchPeers(of: led.id, now)
+        }
     }
 
     private func note(_ text: String) { node.history.add(text, at: node.clock.wallMilliseconds) }
@@ -75,9 +78,10 @@ final class ClusterWatch {
         2 * UInt64(node.limits.raft.electionTicks) * .milliseconds(node.limits.raft.tickMilliseconds)
     }
 
-    private func watchPeers(_ now: Nanoseconds) {
+    private func watchPeers(of group: GroupID, _ now: Nanoseconds) {
         // A member without a protocol level has never come.
-        for member in peers.membership.state.members where member.nodeID != node.id && member.protocolLevel > 0 {
+        for member in peers.membership.state.members(of: group)
+        where member.nodeID != node.id && member.protocolLevel > 0 {
             let peer = member.nodeID
             if peers.isAlive(peer, now) {
                 guard silent.remove(peer) != nil else { continue }

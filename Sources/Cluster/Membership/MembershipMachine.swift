@@ -6,7 +6,10 @@ import RaftoralStorage
 /// What group 0 answered.
 enum MembershipResult: Equatable, Sendable {
     case added(NodeID)
+    case group(GroupID)
     case done
+    /// The text says why, and what to do.
+    case refused(String)
     case idInUse(NodeID)
     case unknownNode(NodeID)
     case lastNode
@@ -15,7 +18,7 @@ enum MembershipResult: Equatable, Sendable {
     case protocolTooOld(needed: UInt32)
 }
 
-/// Group 0: who is in the cluster, under which address, and which ids are spent.
+/// Group 0: who is in the cluster, under which address and in which group, and which ids are spent.
 ///
 /// Ids are assigned here, in log order, so that two nodes that join at the same moment get different ones, and an id
 /// is never used twice, not even after its node was removed.
@@ -25,6 +28,8 @@ final class MembershipMachine: StateMachine {
     static let heardIDDistanceMax: UInt64 = 1024
     /// From this protocol level on, members can have successors and be non-voters.
     static let successorLevel: UInt32 = 8
+    /// From this protocol level on, there can be zones, spare nodes and several workflow groups.
+    static let groupsLevel: UInt32 = 8
 
     private(set) var state: MembershipState {
         didSet { (addresses, namespaces, isUndivided) = (FlatMap(), nil, state.isUndivided) }
@@ -60,7 +65,7 @@ final class MembershipMachine: StateMachine {
     func apply(_ command: MembershipCommand) -> MembershipResult {
         switch command {
         case .add(let add): return self.add(add)
-        case .remove(let remove): return self.remove(remove.nodeID)
+        case .remove(let remove): return self.remove(remove.nodeID, keepsVacancy: remove.keepsVacancy)
         case .setAddress(let change):
             guard let index = state.members.firstIndex(where: { $0.nodeID == change.nodeID }) else {
                 return .unknownNode(change.nodeID)
@@ -68,10 +73,34 @@ final class MembershipMachine: StateMachine {
             state.members[index].address = change.address
             if change.protocolLevel > 0 { state.members[index].protocolLevel = change.protocolLevel }
             if knowsSuccessors { state.members[index].isNonVoter = change.isNonVoter }
+            if knowsGroups { state.members[index].givenZone = change.zone }
             if change.successorNodeID == state.members[index].successorNodeID { dropSuccessor(at: index) }
             raiseProtocolLevel()
             return .done
+        case _ where !knowsGroups: return .refused(ClusterService.groupsRefusal)
+        case .addGroup(let add): return state.add(add)
+        case .planSplit(let plan): return state.plan(plan)
+        case .decideSplit(let decision): return state.decide(decision)
+        case .settleSplit(let settled): return state.settle(settled.groupID)
+        case .publishNamespaces(let list): return state.publish(list)
+        case .refoundGroup(let refounding): return refound(by: refounding.member, from: refounding.origin)
+        case .assignNode(let assignment): return state.assign(assignment.nodeID, to: assignment.groupID)
         }
+    }
+
+    private func refound(by first: MembershipCommand.Add, from origin: String) -> MembershipResult {
+        if hasJoined(first.requestID) { return add(first) }
+        if let obstacle = state.obstacle(toRefounding: first.groupID, from: origin) { return .refused(obstacle) }
+        let before = state
+        state.expelMembers(of: first.groupID)
+        let result = add(first)
+        if case .added = result { return result }
+        state = before
+        return result
+    }
+
+    func hasJoined(_ requestID: String) -> Bool {
+        !requestID.isEmpty && state.members.contains { $0.requestID == requestID }
     }
 
     /// A successor that has run and still has the address is replaced in turn. One that never came is dropped as such.
@@ -94,6 +123,7 @@ final class MembershipMachine: StateMachine {
         guard max(1, add.protocolLevel) >= state.protocolLevel else {
             return .protocolTooOld(needed: state.protocolLevel)
         }
+        if knowsGroups, let obstacle = state.obstacle(toJoining: add) { return .refused(obstacle) }
         var id = add.nodeID == .none ? nextID(above: add.aboveNodeID) : add.nodeID
         if injectedBugs.contains(.reusesNodeIDs), let free = state.removedNodeIDs.popLast() { id = free }
         guard id <= Self.highestAssignableID else { return .idsExhausted }
@@ -101,11 +131,17 @@ final class MembershipMachine: StateMachine {
         state.highestNodeID = max(state.highestNodeID, id)
         for index in state.members.indices where knowsSuccessors && state.members[index].address == add.address {
             state.members[index].successorNodeID = id
+            let former = state.members[index].nodeID
+            state.abortPlans(because: "node \(former) has lost its data") { $0.founders.contains(former) }
         }
-        state.members.append(
-            MembershipRecord(
-                nodeID: id, address: add.address, requestID: add.requestID,
-                isNonVoter: knowsSuccessors && add.isNonVoter))
+        var record = MembershipRecord(
+            nodeID: id, address: add.address, requestID: add.requestID, isNonVoter: knowsSuccessors && add.isNonVoter)
+        if knowsGroups {
+            record.givenZone = add.zone
+            record.group = state.group(ofJoiner: add)
+            state.vacancies.removeAll { $0.address == add.address }
+        }
+        state.members.append(record)
         state.members = state.members.ordered { $0.nodeID < $1.nodeID }
         return .added(id)
     }
@@ -118,14 +154,17 @@ final class MembershipMachine: StateMachine {
         return NodeID(floor.rawValue + 1)
     }
 
-    private func remove(_ node: NodeID) -> MembershipResult {
+    private func remove(_ node: NodeID, keepsVacancy: Bool) -> MembershipResult {
         guard let index = state.members.firstIndex(where: { $0.nodeID == node }) else {
             // Asked again, because the answer was lost.
             return isRemoved(node) ? .done : .unknownNode(node)
         }
         guard state.members.count > 1 else { return .lastNode }
         guard state.members.contains(where: { $0.nodeID != node && !$0.isNonVoter }) else { return .lastVoter }
-        state.members.remove(at: index)
+        if let obstacle = state.obstacle(toRemoving: state.members[index]) { return .refused(obstacle) }
+        let former = state.members.remove(at: index)
+        if keepsVacancy, knowsGroups { state.keepVacancy(of: former) }
+        state.abortPlans(because: "node \(node) was removed") { $0.founders.contains(node) }
         state.removedNodeIDs.append(node)
         state.removedNodeIDs = state.removedNodeIDs.ordered()
         raiseProtocolLevel()
@@ -139,6 +178,11 @@ final class MembershipMachine: StateMachine {
     }
 
     var knowsSuccessors: Bool { state.protocolLevel >= Self.successorLevel }
+
+    var knowsGroups: Bool { state.protocolLevel >= Self.groupsLevel }
+
+    /// The node's workflow group was refounded without it.
+    func isExpelled(_ node: NodeID) -> Bool { state.expelledNodeIDs.contains(node) }
 
     func isMember(_ node: NodeID) -> Bool { state.members.contains { $0.nodeID == node } }
 

@@ -18,7 +18,7 @@ struct MembershipPlan {
 
     /// The leader that asks.
     var leader: NodeID
-    /// The directory's members.
+    /// The group's members in the directory.
     var wanted: Set<NodeID>
     /// Those that the directory says are gone for good. A node in neither set may have come since this copy was made.
     var removed: Set<NodeID>
@@ -33,6 +33,9 @@ struct MembershipPlan {
     /// Members at whose address another node has joined, each with that node.
     var superseded: [NodeID: NodeID] = [:]
     var nonVoters: Set<NodeID> = []
+    /// The new nodes of a planned split. They are learners, and are never promoted.
+    var founders: Set<NodeID> = []
+    var placement = Placement()
 
     /// Whether there is nothing to do whoever is alive and has caught up, which is so nearly always.
     static func isSettled(_ configuration: ConfState, leader: NodeID, wanted: [NodeID], removed: [NodeID]) -> Bool {
@@ -49,17 +52,28 @@ struct MembershipPlan {
     /// Beside a superseded voter a new one would raise the majority, and the loss of its disk would stop the group permanently.
     private var changeOfVoters: Step? {
         if stayingVoters.contains(where: superseded.keys.contains) { return replacement ?? retirement }
-        return promotion ?? succession ?? demotion
+        return promotion ?? succession ?? demotion ?? spreading ?? thinning
     }
 
     private var voters: [NodeID] { configuration.voters.ordered() }
     private var stayingVoters: [NodeID] { voters.filter { !removed.contains($0) } }
 
+    private func mayVote(_ node: NodeID) -> Bool {
+        wanted.contains(node) && superseded[node] == nil && !nonVoters.contains(node)
+    }
+
+    private var candidates: [NodeID] {
+        configuration.learners.ordered().filter { caughtUp.contains($0) && mayVote($0) }
+    }
+
     /// The learner that becomes a voter next.
     private var successor: NodeID? {
-        configuration.learners.ordered().first {
-            caughtUp.contains($0) && wanted.contains($0) && superseded[$0] == nil && !nonVoters.contains($0)
-        }
+        placement.best(of: candidates, beside: stayingVoters.filter { mayVote($0) && !longSilent.contains($0) })
+    }
+
+    /// Fewer than `voterCountMax` if the group could otherwise not survive the loss of a zone.
+    private var voterCountWanted: Int {
+        placement.voterCount(among: wanted.ordered().filter(mayVote), limit: voterCountMax)
     }
 
     /// A learner goes at once. A voter goes when those that stay can continue without it; the place of one that is full of
@@ -70,7 +84,9 @@ struct MembershipPlan {
         }
         for voter in voters where removed.contains(voter) && voter != leader {
             let goes = ConfChangeSingle(kind: .remove, node: voter)
-            if let successor, stayingVoters.count < voterCountMax, isSafe(voters.filter { $0 != voter } + [successor]) {
+            if let successor, stayingVoters.count < voterCountWanted,
+                isSafe(voters.filter { $0 != voter } + [successor])
+            {
                 return .change([goes, ConfChangeSingle(kind: .addVoter, node: successor)])
             }
             if isSafe(voters.filter { $0 != voter }) { return .change([goes]) }
@@ -92,11 +108,13 @@ struct MembershipPlan {
 
     private var arrival: Step? {
         let known = Set(configuration.voters + configuration.learners)
-        return wanted.subtracting(known).min().map { .change([ConfChangeSingle(kind: .addLearner, node: $0)]) }
+        // An image serves only the nodes in its configuration, so the founders come together, and share one.
+        let arriving = wanted.subtracting(known).min().map { [$0] } ?? founders.subtracting(known).ordered()
+        return arriving.isEmpty ? nil : .change(arriving.map { ConfChangeSingle(kind: .addLearner, node: $0) })
     }
 
     private var promotion: Step? {
-        guard stayingVoters.count < voterCountMax, let successor else { return nil }
+        guard stayingVoters.count < voterCountWanted, let successor else { return nil }
         return .change([ConfChangeSingle(kind: .addVoter, node: successor)])
     }
 
@@ -139,12 +157,43 @@ struct MembershipPlan {
 
     /// A voter that has been silent for long gives its place to a learner, and finds itself a learner when it returns.
     private var succession: Step? {
-        guard stayingVoters.count >= voterCountMax, let successor,
+        guard stayingVoters.count >= voterCountWanted, let successor,
             let silent = stayingVoters.first(where: { longSilent.contains($0) && $0 != leader })
         else { return nil }
         return .change([
             ConfChangeSingle(kind: .addLearner, node: silent), ConfChangeSingle(kind: .addVoter, node: successor),
         ])
+    }
+
+    /// The voters that may lose their vote for the sake of the placement, the most crowded and newest first. None while one is away.
+    private var movableVoters: [NodeID] {
+        let voters = voters
+        guard !placement.isEmpty, voters.allSatisfy({ mayVote($0) && (fresh.contains($0) || $0 == leader) }) else {
+            return []
+        }
+        return voters.filter { $0 != leader }.ordered {
+            (placement.crowding(of: $0, among: voters), $0) > (placement.crowding(of: $1, among: voters), $1)
+        }
+    }
+
+    /// Each exchange lowers the sum of the voters' crowding, so the exchanges end.
+    private var spreading: Step? {
+        let learners = candidates.filter(fresh.contains)
+        for voter in movableVoters {
+            let others = voters.filter { $0 != voter }
+            guard let learner = placement.best(of: learners, beside: others),
+                placement.crowding(of: learner, among: others) < placement.crowding(of: voter, among: others)
+            else { continue }
+            return .change([
+                ConfChangeSingle(kind: .addLearner, node: voter), ConfChangeSingle(kind: .addVoter, node: learner),
+            ])
+        }
+        return nil
+    }
+
+    private var thinning: Step? {
+        guard placement.hasEnoughZones(voters), voters.count > voterCountWanted else { return nil }
+        return movableVoters.first.map { .change([ConfChangeSingle(kind: .addLearner, node: $0)]) }
     }
 }
 

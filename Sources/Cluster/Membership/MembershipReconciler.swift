@@ -33,6 +33,14 @@ final class MembershipReconciler {
 
     private var membership: MembershipMachine { peers.membership }
 
+    /// The former replicas of a refounded group may still elect a leader, which must leave the new members alone.
+    private var currentGroups: [RaftGroup] { membership.isExpelled(node.id) ? [group.raft] : groups }
+
+    /// A cluster of one group has zones only if a member names one.
+    private var spreadsVoters: Bool {
+        !membership.isUndivided || membership.state.members.contains { !$0.givenZone.isEmpty }
+    }
+
     var isRemoved: Bool { isRemovalReported || membership.isRemoved(node.id) }
 
     /// May stop the node.
@@ -46,7 +54,7 @@ final class MembershipReconciler {
         dropUnseenMembers(now: now)
         replacements.reconcile(now: now)
         askWhetherRemoved(now)
-        for group in groups where group.isLeader { reconcileConfiguration(of: group, now: now) }
+        for group in currentGroups where group.isLeader { reconcileConfiguration(of: group, now: now) }
     }
 
     private func reconcileConfiguration(of group: RaftGroup, now: Nanoseconds) {
@@ -72,9 +80,10 @@ final class MembershipReconciler {
     }
 
     private func isSettled(_ group: RaftGroup) -> Bool {
-        MembershipPlan.isSettled(
-            group.configuration, leader: node.id, wanted: membership.state.members.map(\.nodeID),
-            removed: removedNodeIDs)
+        !spreadsVoters
+            && MembershipPlan.isSettled(
+                group.configuration, leader: node.id, wanted: membership.state.members.map(\.nodeID),
+                removed: removedNodeIDs)
             && !membership.state.members.contains { $0.isNonVoter || $0.successorNodeID != .none }
     }
 
@@ -84,12 +93,16 @@ final class MembershipReconciler {
     func plan(for group: RaftGroup, now: Nanoseconds) -> MembershipPlan {
         let members = group.members
         let patience = Nanoseconds.milliseconds(node.limits.node.silentVoterMilliseconds)
-        let (records, bugs) = (membership.state.members, node.configuration.injectedBugs)
+        let (records, bugs) = (membership.state.members(of: group.id), node.configuration.injectedBugs)
         let superseded = records.filter { $0.successorNodeID != .none && !bugs.contains(.promotesBesideFormer) }
         let nonVoters = records.filter { $0.isNonVoter && !bugs.contains(.promotesNonVoters) }
+        let (wanted, founders) = (Set(records.map(\.nodeID)), founders(learningFrom: group))
+        // Only the founders of known plans leave: this copy of the membership may lack a plan that an earlier leader knew.
+        let former = membership.state.groups.filter { $0.isSplit && $0.sourceGroupID == group.id }.flatMap(\.founders)
+        let leaving = Set(former).intersection(group.configuration.learners).subtracting(wanted).subtracting(founders)
         return MembershipPlan(
-            leader: node.id, wanted: Set(membership.state.members.map(\.nodeID)),
-            removed: Set(removedNodeIDs), configuration: group.configuration,
+            leader: node.id, wanted: wanted,
+            removed: leaving.union(removedNodeIDs), configuration: group.configuration,
             fresh: Set(members.filter { peers.isFresh($0, now) }),
             caughtUp: Set(members.filter { group.isCaughtUp($0, limits: node.limits.node) && peers.isAlive($0, now) }),
             // A new leader has heard of nobody yet.
@@ -97,14 +110,32 @@ final class MembershipReconciler {
                 ? [] : Set(members.filter { now >= (peers.lastHeard[$0] ?? 0) + patience && $0 != node.id }),
             voterCountMax: node.limits.node.voterCountMax,
             superseded: superseded.reduce(into: [:]) { $0[$1.nodeID] = $1.successorNodeID },
-            nonVoters: Set(nonVoters.map(\.nodeID)))
+            nonVoters: Set(nonVoters.map(\.nodeID)), founders: founders,
+            placement: Placement(spreadsVoters ? records : []))
+    }
+
+    private func founders(learningFrom group: RaftGroup) -> Set<NodeID> {
+        guard let plan = membership.state.plan(from: group.id), plan.phase == .planned else { return [] }
+        // The group's own state may know the outcome before this copy of the membership does.
+        if let last = group.machine.split,
+            last.plan > plan.groupID || last.plan == plan.groupID && last.phase != .frozen
+        {
+            return []
+        }
+        return Set(plan.founders)
     }
 
     /// The first group in which too few living voters would stay, as this node, which has to lead group 0, sees it.
-    func groupThatWouldStop(without member: NodeID) -> (group: GroupID, forecast: RemovalForecast)? {
+    /// - Parameter other: the member's workflow group, if this node is not in it.
+    func groupThatWouldStop(without member: NodeID, other: (id: GroupID, configuration: ConfState)?) -> (
+        group: GroupID, forecast: RemovalForecast
+    )? {
         let now = node.clock.now
         let removed = Set(membership.state.removedNodeIDs)
-        for group in groups {
+        var affected = groups.filter { $0.id == .membership || $0.id == membership.state.group(ofNode: member) }
+            .map { (id: $0.id, configuration: $0.configuration) }
+        if let other { affected.append(other) }
+        for group in affected {
             let forecast = RemovalForecast(group.configuration, removing: member, removed: removed) {
                 peers.isFresh($0, now)
             }
@@ -122,6 +153,7 @@ final class MembershipReconciler {
         let unseen = membership.state.members.filter { member in
             member.protocolLevel == 0 && member.nodeID != node.id && !peers.isAlive(member.nodeID, now)
                 && !groups.contains { $0.configuration.isVoter(member.nodeID) }
+                && membership.state.obstacle(toRemoving: member) == nil
         }
         unseenSince = unseenSince.filter { known in unseen.contains { $0.nodeID == known.key } }
         for member in unseen {
@@ -140,6 +172,7 @@ final class MembershipReconciler {
     /// could ever be committed again if it stopped before. Then it stays for a moment, to tell what was committed last.
     /// It may never hear that it is out; so it does not wait for that indefinitely once no leader speaks to it.
     private func isReleased(_ now: Nanoseconds) -> Bool {
+        let groups = currentGroups
         let isMember = groups.contains { $0.members.contains(node.id) }
         if groups.contains(where: { $0.isLeader || $0.leader != .none && $0.members.contains(node.id) }) {
             unneededSince = nil
@@ -170,16 +203,22 @@ final class MembershipReconciler {
         let client = NodeClient(
             environment: node.environment, limits: node.limits.wire, target: target,
             random: SeededRandom(seed: node.random.next()))
+        // The member may be in another workflow group, even in one that this node has not heard of.
+        let request = ClusterStatusRequest(allGroups: !membership.isUndivided || isRemovalReported)
         client.call(
-            ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self,
-            timeout: Discovery.attemptTimeout
+            ClusterServicePath.status, request, ClusterStatusResponse.self,
+            timeout: Discovery.attemptTimeout + .milliseconds(request.allGroups ? GroupSurvey.timeoutMilliseconds : 0)
         ) { [weak self] result in
             client.close()
             guard let self, node.phase == .running, let answer = try? result.get(), isWithoutUs(answer) else { return }
             // Not here, inside a callback of the connection.
             isRemovalReported = true
             // With leaders that are none of ours nobody needs our votes.
-            isRemovalConfirmed = answer.groups.allSatisfy { $0.leaderNodeID != .none && $0.leaderNodeID != node.id }
+            isRemovalConfirmed = (membership.member(node.id)?.groupIDs ?? []).allSatisfy { id in
+                answer.groups.contains {
+                    $0.groupID == id && $0.leaderNodeID != .none && $0.leaderNodeID != self.node.id
+                }
+            }
         }
     }
 
@@ -197,7 +236,11 @@ final class MembershipReconciler {
         let address = node.address.description
         let level = node.configuration.protocolLevel
         let isNonVoter = node.configuration.isNonVoter && membership.knowsSuccessors
-        guard member.address != address || member.protocolLevel != level || member.isNonVoter != isNonVoter else {
+        let zone = membership.knowsGroups ? node.configuration.zone ?? "" : ""
+        guard
+            member.address != address || member.givenZone != zone || member.protocolLevel != level
+                || member.isNonVoter != isNonVoter
+        else {
             return
         }
         guard group.leader != .none else {
@@ -207,7 +250,7 @@ final class MembershipReconciler {
         }
         guard group.proposalCount == 0 else { return }
         let change = MembershipCommand.SetAddress(
-            nodeID: node.id, address: address, protocolLevel: level, isNonVoter: isNonVoter)
+            nodeID: node.id, address: address, protocolLevel: level, isNonVoter: isNonVoter, zone: zone)
         group.propose(.setAddress(change)) { _ in }
     }
 }

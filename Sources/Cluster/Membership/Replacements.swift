@@ -1,9 +1,10 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralRaft
 
-/// Two members at one address are a former member and its successor. `MembershipPlan` moves the vote between them, and the leader
-/// of group 0 ends the replacement here, in favor of the one that follows its log.
+/// Two members at one address are a former member and its successor. `MembershipPlan` moves the vote between them, and a leader
+/// ends the replacement here, in favor of the one that follows its log.
 final class Replacements {
     /// A member that still works keeps its place when the node that has joined at its address is silent for so long.
     private static let silentSuccessorMilliseconds: UInt64 = 30_000
@@ -41,15 +42,16 @@ final class Replacements {
     func reconcile(now: Nanoseconds) {
         let earlier = outlivingSince
         outlivingSince = [:]
-        // A new leader has heard of nobody yet.
-        guard group.isLeader, now >= group.leadingSince + .milliseconds(node.limits.node.ownerFailureMilliseconds)
-        else { return }
         for former in members where former.successorNodeID != .none {
-            if !follows(former.nodeID, now) {
+            // A new leader has heard of nobody yet.
+            guard let judge = judge(of: former), judge.isLeader,
+                now >= judge.leadingSince + .milliseconds(node.limits.node.ownerFailureMilliseconds)
+            else { continue }
+            if !follows(former.nodeID, judge, now) {
                 remove(former)
             } else if peers.membership.member(former.successorNodeID)?.address != former.address {
                 keep(former)
-            } else if !follows(former.successorNodeID, now) {
+            } else if !follows(former.successorNodeID, judge, now) {
                 let since = earlier[former.nodeID] ?? now
                 outlivingSince[former.nodeID] = since
                 if now >= since + .milliseconds(Self.silentSuccessorMilliseconds) { keep(former) }
@@ -57,11 +59,17 @@ final class Replacements {
         }
     }
 
+    /// The group whose leader decides. It has to know both configurations in which the former member can vote.
+    private func judge(of former: MembershipRecord) -> RaftGroup? {
+        if peers.membership.isUndivided || former.isSpare { return group.raft }
+        return peers.membership.isExpelled(node.id) ? nil : groups[former.group]
+    }
+
     private func votes(_ member: NodeID) -> Bool { groups.contains { $0.configuration.isVoter(member) } }
 
     /// A node whose address leads elsewhere can still send, but it acknowledges nothing.
-    private func follows(_ member: NodeID, _ now: Nanoseconds) -> Bool {
-        member == node.id || peers.isAlive(member, now) && group.raft.progress(of: member)?.state == .replicate
+    private func follows(_ member: NodeID, _ judge: RaftGroup, _ now: Nanoseconds) -> Bool {
+        member == node.id || peers.isAlive(member, now) && judge.progress(of: member)?.state == .replicate
     }
 
     private var mayPropose: Bool { group.proposalCount == 0 && group.takesCommands }
@@ -82,7 +90,7 @@ final class Replacements {
         node.log(.notice, "keeping a member at whose address another node has joined", ["node": "\(former.nodeID)"])
         let change = MembershipCommand.SetAddress(
             nodeID: former.nodeID, address: former.address, isNonVoter: former.isNonVoter,
-            successorNodeID: former.successorNodeID)
+            successorNodeID: former.successorNodeID, zone: former.givenZone)
         group.propose(.setAddress(change)) { _ in }
     }
 }

@@ -43,7 +43,9 @@ final class Mailbox {
 
     /// Nil, or why the message is refused.
     func receive(_ received: PeerMessage) -> String? {
-        guard groups[received.group] != nil else { return "there is no group \(received.group) here" }
+        guard received.group != .spare, groups[received.group] != nil else {
+            return "there is no group \(received.group) here"
+        }
         guard received.message.to == node.id else { return "this is node \(node.id), not \(received.message.to)" }
         guard node.phase != .stopped else { return nil }
         peers.didHear(received.message.from)

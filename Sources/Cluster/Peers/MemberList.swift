@@ -24,7 +24,7 @@ extension RaftEnvelope {
     package static func signOfLife(from node: NodeID, to other: NodeID, in clusterID: String) -> RaftEnvelope {
         let message = Message(kind: .heartbeatResponse, to: other, from: node, term: 1)
         return RaftEnvelope(
-            raftMessage: PeerMessage(group: .firstWorkflows, message: message).encoded(), clusterID: clusterID,
+            raftMessage: PeerMessage(group: .membership, message: message).encoded(), clusterID: clusterID,
             fromNodeID: node, toNodeID: other)
     }
 }

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralRouter
 import RaftoralStorage
@@ -84,6 +85,11 @@ final class PeerAdmission {
     }
 
     private func judge(_ call: any ServiceCall, _ other: NodeInstance, _ contact: PeerInstances.Contact) {
+        // With others of its kind it could elect a leader, and serve beside the group that has taken their place.
+        if peers.membership.isExpelled(other.nodeID), !peers.isMember(other.nodeID) {
+            let reason = "the group of node \(other.nodeID) was recovered without it"
+            return call.respond(HandshakeResponse(verdict: .outdated, reason: reason))
+        }
         // Whoever is no member has acknowledged nothing, and could be anybody, and any number.
         guard peers.isMember(other.nodeID) || instances.known[other.nodeID] != nil else {
             return call.respond(HandshakeResponse(verdict: .admitted))
@@ -239,21 +245,29 @@ final class PeerAdmission {
         for group in groups where group.isLeader {
             // Removed nodes are forgotten, though they may be voters yet.
             for progress in group.core.status.progress where !peers.membership.isRemoved(progress.id) {
+                // The new nodes of a split give up their log of the old group, and after an abort that of the new one.
+                guard group.id == .membership || peers.membership.state.group(ofNode: progress.id) == group.id else {
+                    continue
+                }
                 instances.acknowledged(progress.id, group.id, upTo: group.acknowledgedIndex(of: progress))
             }
         }
     }
 
     private func report(_ now: Nanoseconds) {
-        let version = instances.version
+        let led = groups.first(where: \.isLeader)?.id ?? .membership
+        let audience = peers.membership.state.members(of: led)
         var bytes: [UInt8]?
-        for member in peers.membership.state.members.map(\.nodeID)
-        where member != node.id && reported[member] != version && peers.isAlive(member, now) {
+        for listener in audience where listener.nodeID != node.id && peers.isAlive(listener.nodeID, now) {
+            let member = listener.nodeID
+            // Positions in a workflow group change all the time, and only its own members keep them.
+            let version = groups[listener.group] == nil ? instances.sharedVersion : instances.version
+            guard reported[member] != version else { continue }
             // A member of an earlier version would not understand it.
             guard instances.known[member]?.incarnation ?? 0 > 0, let address = peers.address(of: member) else {
                 continue
             }
-            let message = bytes ?? record.encoded()
+            let message = bytes ?? record(for: audience).encoded()
             bytes = message
             reported[member] = version
             peers.links.call(
@@ -282,6 +296,13 @@ final class PeerAdmission {
 
     private var record: InstanceReport {
         InstanceReport(clusterID: node.clusterID, instances: instances.known.map(\.value))
+    }
+
+    private func record(for audience: [MembershipRecord]) -> InstanceReport {
+        var report = record
+        guard audience.count < peers.membership.state.members.count else { return report }
+        report.instances.removeAll { instance in !audience.contains { $0.nodeID == instance.nodeID } }
+        return report
     }
 
     private func save(_ now: Nanoseconds) {

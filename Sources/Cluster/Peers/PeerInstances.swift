@@ -34,6 +34,8 @@ struct PeerInstances {
     private var admitted = FlatMap<NodeID, NodeInstance>()
     /// Rises with every change of `known`.
     private(set) var version: UInt64 = 1
+    /// The version of the last change that concerns the nodes of other workflow groups.
+    private(set) var sharedVersion: UInt64 = 1
     var injectedBugs: NodeInjectedBugs = []
 
     // MARK: - New instances
@@ -101,6 +103,7 @@ struct PeerInstances {
         instance.positions = positions
         known[instance.nodeID] = instance
         version += 1
+        sharedVersion = version
     }
 
     // MARK: - Acknowledgements
@@ -117,6 +120,7 @@ struct PeerInstances {
         }
         known[node] = instance
         version += 1
+        if group == .membership { sharedVersion = version }
     }
 
     /// What a leader tells. Returns the nodes of which another instance takes part than was known here.

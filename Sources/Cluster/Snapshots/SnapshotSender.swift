@@ -37,6 +37,7 @@ final class SnapshotSender {
     private var failedGroups: Set<GroupID> = []
     /// When each got an offer, or fetched something, for the last time.
     private var receivers: [Receiver: Nanoseconds] = [:]
+    private var offsets: [Receiver: UInt64] = [:]
     private var isClosed = false
 
     init(node: NodeContext, groups: [RaftGroup], stores: GroupStores, catchUps: CatchUpSender) {
@@ -139,6 +140,10 @@ final class SnapshotSender {
         catchUps.sentImage(to: peer, group, index: snapshot.metadata.index)
     }
 
+    func fetchedByteCount(by peer: NodeID, _ group: GroupID) -> UInt64 {
+        offsets[Receiver(node: peer, group: group)] ?? 0
+    }
+
     /// The follower may have lost the offer: it is repeated.
     func giveUp(_ peer: NodeID, _ group: GroupID) {
         guard receivers.removeValue(forKey: Receiver(node: peer, group: group)) != nil else { return }
@@ -158,7 +163,7 @@ final class SnapshotSender {
                 .failure(GRPCStatus(code: .resourceExhausted, message: "too many pieces of this image are being read")))
         }
         let receiver = Receiver(node: request.fromNodeID, group: request.groupID)
-        if receivers[receiver] != nil { receivers[receiver] = now }
+        if receivers[receiver] != nil { (receivers[receiver], offsets[receiver]) = (now, request.offset) }
         image.file.read(at: request.offset) { [weak self, counts = node.metrics.images] result in
             switch result {
             case .success(let piece):
@@ -175,6 +180,7 @@ final class SnapshotSender {
     /// Drops what nobody fetches any more.
     func tick() {
         if images.isEmpty, receivers.isEmpty { return }
+        offsets = offsets.filter { receivers[$0.key] != nil }
         for (receiver, time) in receivers.ordered(by: { ($0.key.group, $0.key.node) < ($1.key.group, $1.key.node) }) {
             let group = groups[receiver.group]
             if group?.progress(of: receiver.node)?.state != .snapshot {

@@ -70,10 +70,22 @@ extension NodeStarter {
     }
 
     /// Any member puts the request through the log; the leader is asked first, because it is nearest to it.
+    /// - Parameter origin: of the data with which this node refounds the group of its configuration.
     func askToJoin(
         _ found: [DiscoveredPeer], _ advertised: HostPort, as id: NodeID?, _ discovery: Discovery,
-        deadline: Nanoseconds
+        deadline: Nanoseconds, refounding origin: String? = nil
     ) async throws(NodeError) -> JoinResponse {
+        if configuration.avoidsFirstGroup || origin != nil {
+            // An older member would ignore the fields, and put this node into group 1. A member that has just joined knows no level.
+            var level = try await status(of: found, discovery, deadline: deadline).protocolLevel
+            while level == 0, environment.clock.now < deadline {
+                await discovery.pause(Discovery.firstBackoff)
+                level = try await status(of: found, discovery, deadline: deadline).protocolLevel
+            }
+            guard level >= MembershipMachine.groupsLevel else {
+                throw .joinRefused(reason: ClusterService.groupsRefusal)
+            }
+        }
         // An older member would ignore the field, and make this node a voter.
         if configuration.isNonVoter,
             try await status(of: found, discovery, deadline: deadline).protocolLevel < MembershipMachine.successorLevel
@@ -86,7 +98,8 @@ extension NodeStarter {
         let request = JoinRequest(
             address: advertised.description, nodeID: id ?? .none, requestID: token,
             highestKnownNodeID: NodeID(nextNodeID(found).rawValue - 1), protocolLevel: configuration.protocolLevel,
-            isNonVoter: configuration.isNonVoter)
+            isNonVoter: configuration.isNonVoter, zone: configuration.zone ?? "", isSpare: configuration.isSpare,
+            groupID: configuration.group ?? 0, refoundsGroup: origin != nil, origin: origin ?? "")
         return try await ask(
             found, ClusterServicePath.join, request, JoinResponse.self, discovery, deadline: deadline
         ) { status, target in

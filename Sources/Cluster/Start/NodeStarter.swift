@@ -155,8 +155,9 @@ final class NodeStarter {
     /// A cluster that shrinks and grows again starts nodes on the disks of removed members.
     private func dropRemovedMember() async throws(NodeError) {
         guard let identity = dataDirectory.identity, dataDirectory.holdsNode else { return }
+        let groups = identity.groups.contains(.firstWorkflows) ? [] : identity.groups
         let round = await PeerRound.ask(
-            configuration.peers, MeetRequest(clusterID: identity.clusterID, nodeID: identity.nodeID),
+            configuration.peers, MeetRequest(clusterID: identity.clusterID, nodeID: identity.nodeID, groupIDs: groups),
             Discovery(environment: environment, limits: configuration.limits), on: environment.network)
         guard round.answers.contains(where: \.isCallerReleased) else { return }
         log(.warning, "deleting the data of a removed member, to join again", ["node": "\(identity.nodeID)"])

@@ -322,6 +322,96 @@ void   raftoral__abort_split_response__free_unpacked
   assert(message->base.descriptor == &raftoral__abort_split_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__assign_node_request__init
+                     (Raftoral__AssignNodeRequest         *message)
+{
+  static const Raftoral__AssignNodeRequest init_value = RAFTORAL__ASSIGN_NODE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__assign_node_request__get_packed_size
+                     (const Raftoral__AssignNodeRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__assign_node_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__assign_node_request__pack
+                     (const Raftoral__AssignNodeRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__assign_node_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__assign_node_request__pack_to_buffer
+                     (const Raftoral__AssignNodeRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__assign_node_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__AssignNodeRequest *
+       raftoral__assign_node_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__AssignNodeRequest *)
+     protobuf_c_message_unpack (&raftoral__assign_node_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__assign_node_request__free_unpacked
+                     (Raftoral__AssignNodeRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__assign_node_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__assign_node_response__init
+                     (Raftoral__AssignNodeResponse         *message)
+{
+  static const Raftoral__AssignNodeResponse init_value = RAFTORAL__ASSIGN_NODE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__assign_node_response__get_packed_size
+                     (const Raftoral__AssignNodeResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__assign_node_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__assign_node_response__pack
+                     (const Raftoral__AssignNodeResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__assign_node_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__assign_node_response__pack_to_buffer
+                     (const Raftoral__AssignNodeResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__assign_node_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__AssignNodeResponse *
+       raftoral__assign_node_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__AssignNodeResponse *)
+     protobuf_c_message_unpack (&raftoral__assign_node_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__assign_node_response__free_unpacked
+                     (Raftoral__AssignNodeResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__assign_node_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__list_groups_request__init
                      (Raftoral__ListGroupsRequest         *message)
 {
@@ -962,6 +1052,75 @@ const ProtobufCMessageDescriptor raftoral__abort_split_response__descriptor =
   (ProtobufCMessageInit) raftoral__abort_split_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__assign_node_request__field_descriptors[2] =
+{
+  {
+    "node_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__AssignNodeRequest, node_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "group_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__AssignNodeRequest, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__assign_node_request__field_indices_by_name[] = {
+  1,   /* field[1] = group_id */
+  0,   /* field[0] = node_id */
+};
+static const ProtobufCIntRange raftoral__assign_node_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__assign_node_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.AssignNodeRequest",
+  "AssignNodeRequest",
+  "Raftoral__AssignNodeRequest",
+  "raftoral",
+  sizeof(Raftoral__AssignNodeRequest),
+  2,
+  raftoral__assign_node_request__field_descriptors,
+  raftoral__assign_node_request__field_indices_by_name,
+  1,  raftoral__assign_node_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__assign_node_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__assign_node_response__field_descriptors NULL
+#define raftoral__assign_node_response__field_indices_by_name NULL
+#define raftoral__assign_node_response__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__assign_node_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.AssignNodeResponse",
+  "AssignNodeResponse",
+  "Raftoral__AssignNodeResponse",
+  "raftoral",
+  sizeof(Raftoral__AssignNodeResponse),
+  0,
+  raftoral__assign_node_response__field_descriptors,
+  raftoral__assign_node_response__field_indices_by_name,
+  0,  raftoral__assign_node_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__assign_node_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__list_groups_request__field_descriptors[1] =
 {
   {
@@ -1484,18 +1643,20 @@ const ProtobufCEnumDescriptor raftoral__group_phase__descriptor =
   raftoral__group_phase__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__group_service__method_descriptors[5] =
+static const ProtobufCMethodDescriptor raftoral__group_service__method_descriptors[6] =
 {
   { "AddGroup", &raftoral__add_group_request__descriptor, &raftoral__add_group_response__descriptor },
   { "ListGroups", &raftoral__list_groups_request__descriptor, &raftoral__list_groups_response__descriptor },
   { "SplitGroup", &raftoral__split_group_request__descriptor, &raftoral__split_group_response__descriptor },
   { "AbortSplit", &raftoral__abort_split_request__descriptor, &raftoral__abort_split_response__descriptor },
+  { "AssignNode", &raftoral__assign_node_request__descriptor, &raftoral__assign_node_response__descriptor },
   { "DescribeGroup", &raftoral__describe_group_request__descriptor, &raftoral__describe_group_response__descriptor },
 };
 const unsigned raftoral__group_service__method_indices_by_name[] = {
   3,        /* AbortSplit */
   0,        /* AddGroup */
-  4,        /* DescribeGroup */
+  4,        /* AssignNode */
+  5,        /* DescribeGroup */
   1,        /* ListGroups */
   2         /* SplitGroup */
 };
@@ -1506,7 +1667,7 @@ const ProtobufCServiceDescriptor raftoral__group_service__descriptor =
   "GroupService",
   "Raftoral__GroupService",
   "raftoral",
-  5,
+  6,
   raftoral__group_service__method_descriptors,
   raftoral__group_service__method_indices_by_name
 };
@@ -1542,13 +1703,21 @@ void raftoral__group_service__abort_split(ProtobufCService *service,
   assert(service->descriptor == &raftoral__group_service__descriptor);
   service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__group_service__assign_node(ProtobufCService *service,
+                                          const Raftoral__AssignNodeRequest *input,
+                                          Raftoral__AssignNodeResponse_Closure closure,
+                                          void *closure_data)
+{
+  assert(service->descriptor == &raftoral__group_service__descriptor);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__group_service__describe_group(ProtobufCService *service,
                                              const Raftoral__DescribeGroupRequest *input,
                                              Raftoral__DescribeGroupResponse_Closure closure,
                                              void *closure_data)
 {
   assert(service->descriptor == &raftoral__group_service__descriptor);
-  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__group_service__init (Raftoral__GroupService_Service *service,
                                     Raftoral__GroupService_ServiceDestroy destroy)

@@ -7618,7 +7618,7 @@ const ProtobufCMessageDescriptor raftoral__command_origin__descriptor =
   (ProtobufCMessageInit) raftoral__command_origin__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__meet_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__meet_request__field_descriptors[3] =
 {
   {
     "cluster_id",
@@ -7644,15 +7644,28 @@ static const ProtobufCFieldDescriptor raftoral__meet_request__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "group_ids",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__MeetRequest, n_group_ids),
+    offsetof(Raftoral__MeetRequest, group_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__meet_request__field_indices_by_name[] = {
   0,   /* field[0] = cluster_id */
+  2,   /* field[2] = group_ids */
   1,   /* field[1] = node_id */
 };
 static const ProtobufCIntRange raftoral__meet_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__meet_request__descriptor =
 {
@@ -7662,7 +7675,7 @@ const ProtobufCMessageDescriptor raftoral__meet_request__descriptor =
   "Raftoral__MeetRequest",
   "raftoral",
   sizeof(Raftoral__MeetRequest),
-  2,
+  3,
   raftoral__meet_request__field_descriptors,
   raftoral__meet_request__field_indices_by_name,
   1,  raftoral__meet_request__number_ranges,

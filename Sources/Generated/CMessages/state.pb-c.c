@@ -457,6 +457,51 @@ void   raftoral__state__directory_refound_group__free_unpacked
   assert(message->base.descriptor == &raftoral__state__directory_refound_group__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__state__directory_assign_node__init
+                     (Raftoral__State__DirectoryAssignNode         *message)
+{
+  static const Raftoral__State__DirectoryAssignNode init_value = RAFTORAL__STATE__DIRECTORY_ASSIGN_NODE__INIT;
+  *message = init_value;
+}
+size_t raftoral__state__directory_assign_node__get_packed_size
+                     (const Raftoral__State__DirectoryAssignNode *message)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_assign_node__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__state__directory_assign_node__pack
+                     (const Raftoral__State__DirectoryAssignNode *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_assign_node__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__state__directory_assign_node__pack_to_buffer
+                     (const Raftoral__State__DirectoryAssignNode *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_assign_node__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__State__DirectoryAssignNode *
+       raftoral__state__directory_assign_node__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__State__DirectoryAssignNode *)
+     protobuf_c_message_unpack (&raftoral__state__directory_assign_node__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__state__directory_assign_node__free_unpacked
+                     (Raftoral__State__DirectoryAssignNode *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__state__directory_assign_node__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__state__group_record__init
                      (Raftoral__State__GroupRecord         *message)
 {
@@ -637,7 +682,7 @@ void   raftoral__state__directory_state__free_unpacked
   assert(message->base.descriptor == &raftoral__state__directory_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__state__directory_command__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__state__directory_command__field_descriptors[10] =
 {
   {
     "add",
@@ -747,10 +792,23 @@ static const ProtobufCFieldDescriptor raftoral__state__directory_command__field_
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "assign_node",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__State__DirectoryCommand, command_case),
+    offsetof(Raftoral__State__DirectoryCommand, assign_node),
+    &raftoral__state__directory_assign_node__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__state__directory_command__field_indices_by_name[] = {
   0,   /* field[0] = add */
   3,   /* field[3] = add_group */
+  9,   /* field[9] = assign_node */
   5,   /* field[5] = decide_split */
   4,   /* field[4] = plan_split */
   7,   /* field[7] = publish_namespaces */
@@ -762,7 +820,7 @@ static const unsigned raftoral__state__directory_command__field_indices_by_name[
 static const ProtobufCIntRange raftoral__state__directory_command__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__state__directory_command__descriptor =
 {
@@ -772,7 +830,7 @@ const ProtobufCMessageDescriptor raftoral__state__directory_command__descriptor 
   "Raftoral__State__DirectoryCommand",
   "raftoral.state",
   sizeof(Raftoral__State__DirectoryCommand),
-  9,
+  10,
   raftoral__state__directory_command__field_descriptors,
   raftoral__state__directory_command__field_indices_by_name,
   1,  raftoral__state__directory_command__number_ranges,
@@ -921,7 +979,7 @@ const ProtobufCMessageDescriptor raftoral__state__directory_add__descriptor =
   (ProtobufCMessageInit) raftoral__state__directory_add__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__state__directory_remove__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__state__directory_remove__field_descriptors[2] =
 {
   {
     "node_id",
@@ -935,14 +993,27 @@ static const ProtobufCFieldDescriptor raftoral__state__directory_remove__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "keeps_vacancy",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryRemove, keeps_vacancy),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__state__directory_remove__field_indices_by_name[] = {
+  1,   /* field[1] = keeps_vacancy */
   0,   /* field[0] = node_id */
 };
 static const ProtobufCIntRange raftoral__state__directory_remove__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raftoral__state__directory_remove__descriptor =
 {
@@ -952,7 +1023,7 @@ const ProtobufCMessageDescriptor raftoral__state__directory_remove__descriptor =
   "Raftoral__State__DirectoryRemove",
   "raftoral.state",
   sizeof(Raftoral__State__DirectoryRemove),
-  1,
+  2,
   raftoral__state__directory_remove__field_descriptors,
   raftoral__state__directory_remove__field_indices_by_name,
   1,  raftoral__state__directory_remove__number_ranges,
@@ -1446,6 +1517,57 @@ const ProtobufCMessageDescriptor raftoral__state__directory_refound_group__descr
   (ProtobufCMessageInit) raftoral__state__directory_refound_group__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__state__directory_assign_node__field_descriptors[2] =
+{
+  {
+    "node_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryAssignNode, node_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "group_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryAssignNode, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__state__directory_assign_node__field_indices_by_name[] = {
+  1,   /* field[1] = group_id */
+  0,   /* field[0] = node_id */
+};
+static const ProtobufCIntRange raftoral__state__directory_assign_node__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__state__directory_assign_node__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.state.DirectoryAssignNode",
+  "DirectoryAssignNode",
+  "Raftoral__State__DirectoryAssignNode",
+  "raftoral.state",
+  sizeof(Raftoral__State__DirectoryAssignNode),
+  2,
+  raftoral__state__directory_assign_node__field_descriptors,
+  raftoral__state__directory_assign_node__field_indices_by_name,
+  1,  raftoral__state__directory_assign_node__number_ranges,
+  (ProtobufCMessageInit) raftoral__state__directory_assign_node__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__state__group_record__field_descriptors[12] =
 {
   {
@@ -1833,7 +1955,7 @@ const ProtobufCMessageDescriptor raftoral__state__directory_member__descriptor =
   (ProtobufCMessageInit) raftoral__state__directory_member__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__state__directory_state__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__state__directory_state__field_descriptors[11] =
 {
   {
     "cluster_id",
@@ -1943,10 +2065,35 @@ static const ProtobufCFieldDescriptor raftoral__state__directory_state__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "vacancies",
+    10,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__State__DirectoryState, n_vacancies),
+    offsetof(Raftoral__State__DirectoryState, vacancies),
+    &raftoral__state__directory_member__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "expelled_node_ids",
+    11,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__State__DirectoryState, n_expelled_node_ids),
+    offsetof(Raftoral__State__DirectoryState, expelled_node_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__state__directory_state__field_indices_by_name[] = {
   8,   /* field[8] = claims */
   0,   /* field[0] = cluster_id */
+  10,   /* field[10] = expelled_node_ids */
   3,   /* field[3] = group_ids */
   7,   /* field[7] = groups */
   1,   /* field[1] = highest_node_id */
@@ -1954,11 +2101,12 @@ static const unsigned raftoral__state__directory_state__field_indices_by_name[] 
   5,   /* field[5] = protocol_level */
   4,   /* field[4] = removed_node_ids */
   6,   /* field[6] = roster */
+  9,   /* field[9] = vacancies */
 };
 static const ProtobufCIntRange raftoral__state__directory_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__state__directory_state__descriptor =
 {
@@ -1968,7 +2116,7 @@ const ProtobufCMessageDescriptor raftoral__state__directory_state__descriptor =
   "Raftoral__State__DirectoryState",
   "raftoral.state",
   sizeof(Raftoral__State__DirectoryState),
-  9,
+  11,
   raftoral__state__directory_state__field_descriptors,
   raftoral__state__directory_state__field_indices_by_name,
   1,  raftoral__state__directory_state__number_ranges,

@@ -197,6 +197,8 @@ package enum AllMessages {
         SplitGroupResponse.self,
         AbortSplitRequest.self,
         AbortSplitResponse.self,
+        AssignNodeRequest.self,
+        AssignNodeResponse.self,
         ListGroupsRequest.self,
         ListGroupsResponse.self,
         GroupSummary.self,

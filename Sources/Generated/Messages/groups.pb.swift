@@ -314,6 +314,71 @@ extension AbortSplitResponse: ProtobufMessage {
     }
 }
 
+/// Names a spare node and its future group.
+public struct AssignNodeRequest: WireMessage {
+    public var nodeID: NodeID
+    public var groupID: GroupID
+
+    public init(nodeID: NodeID = 0, groupID: GroupID = 0) {
+        self.nodeID = nodeID
+        self.groupID = groupID
+    }
+}
+
+extension AssignNodeRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__AssignNodeRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__assign_node_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.AssignNodeRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__assign_node_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.AssignNodeRequest.node_id"),
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.AssignNodeRequest.group_id"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.groupID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+        if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
+    }
+}
+
+/// The node is a member of the group.
+public struct AssignNodeResponse: WireMessage {
+    public init() {
+    }
+}
+
+extension AssignNodeResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__AssignNodeResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__assign_node_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.AssignNodeResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__assign_node_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+    }
+}
+
 /// Asks for the groups.
 public struct ListGroupsRequest: WireMessage {
     /// Only this one, also if it was aborted; 0: all but those whose abort is settled.
@@ -614,6 +679,7 @@ public enum GroupServicePath {
     public static let listGroups = "/raftoral.GroupService/ListGroups"
     public static let splitGroup = "/raftoral.GroupService/SplitGroup"
     public static let abortSplit = "/raftoral.GroupService/AbortSplit"
+    public static let assignNode = "/raftoral.GroupService/AssignNode"
     public static let describeGroup = "/raftoral.GroupService/DescribeGroup"
 }
 
@@ -635,6 +701,11 @@ extension SplitGroupRequest: MethodRequest {
 extension AbortSplitRequest: MethodRequest {
     package typealias Answer = AbortSplitResponse
     package static var methodPath: String { GroupServicePath.abortSplit }
+}
+
+extension AssignNodeRequest: MethodRequest {
+    package typealias Answer = AssignNodeResponse
+    package static var methodPath: String { GroupServicePath.assignNode }
 }
 
 extension DescribeGroupRequest: MethodRequest {

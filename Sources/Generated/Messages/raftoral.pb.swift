@@ -1365,14 +1365,17 @@ extension ProposalID: ProtobufMapped {
     }
 }
 
-/// Both fields are empty unless the caller's data directory holds a node.
+/// All fields are empty unless the caller's data directory holds a node.
 public struct MeetRequest: WireMessage {
     public var clusterID: String
     public var nodeID: NodeID
+    /// Of the directory; none: 0 and 1.
+    public var groupIDs: [GroupID]
 
-    public init(clusterID: String = "", nodeID: NodeID = 0) {
+    public init(clusterID: String = "", nodeID: NodeID = 0, groupIDs: [GroupID] = []) {
         self.clusterID = clusterID
         self.nodeID = nodeID
+        self.groupIDs = groupIDs
     }
 }
 
@@ -1392,11 +1395,13 @@ extension MeetRequest: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.MeetRequest.cluster_id"),
-            nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.MeetRequest.node_id"))
+            nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.MeetRequest.node_id"),
+            groupIDs: try FieldReader.list(raw.pointee.n_group_ids, raw.pointee.group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.MeetRequest.group_ids") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.groupIDs.isEmpty { let mark = writer.count; for element in self.groupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(3, since: mark) }
         if self.nodeID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
         if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
     }
@@ -4995,7 +5000,7 @@ extension JoinResponse: ProtobufMessage {
 
 /// Asks a node for its view of the cluster.
 public struct ClusterStatusRequest: WireMessage {
-    /// With several groups or spare nodes: each group that the node does not have, and group 0, as its leader sees it.
+    /// With several groups or spare nodes: all groups, each as its leader sees it if that answers.
     public var allGroups: Bool
 
     public init(allGroups: Bool = false) {

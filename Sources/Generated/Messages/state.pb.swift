@@ -19,6 +19,7 @@ public enum MembershipCommand: WireMessage {
     case settleSplit(MembershipCommand.SettleSplit)
     case publishNamespaces(MembershipCommand.PublishNamespaces)
     case refoundGroup(MembershipCommand.RefoundGroup)
+    case assignNode(MembershipCommand.AssignNode)
 }
 
 extension MembershipCommand: ProtobufMessage {
@@ -45,6 +46,7 @@ extension MembershipCommand: ProtobufMessage {
         case 7: self = .settleSplit(try FieldReader.present(raw.pointee.settle_split, "raftoral.state.DirectoryCommand.settle_split"))
         case 8: self = .publishNamespaces(try FieldReader.present(raw.pointee.publish_namespaces, "raftoral.state.DirectoryCommand.publish_namespaces"))
         case 9: self = .refoundGroup(try FieldReader.present(raw.pointee.refound_group, "raftoral.state.DirectoryCommand.refound_group"))
+        case 10: self = .assignNode(try FieldReader.present(raw.pointee.assign_node, "raftoral.state.DirectoryCommand.assign_node"))
         default: throw FieldReader.noKnownAlternative("raftoral.state.DirectoryCommand")
         }
     }
@@ -52,6 +54,7 @@ extension MembershipCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .assignNode(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) }
         case .refoundGroup(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) }
         case .publishNamespaces(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) }
         case .settleSplit(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) }
@@ -130,9 +133,12 @@ extension MembershipCommand.Add: ProtobufMapped {
 extension MembershipCommand {
     public struct Remove: Equatable, Sendable {
         public var nodeID: NodeID
+        /// The node is being repaired, and will join again.
+        public var keepsVacancy: Bool
 
-        public init(nodeID: NodeID = 0) {
+        public init(nodeID: NodeID = 0, keepsVacancy: Bool = false) {
             self.nodeID = nodeID
+            self.keepsVacancy = keepsVacancy
         }
     }
 }
@@ -143,11 +149,13 @@ extension MembershipCommand.Remove: ProtobufMapped {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.state.DirectoryRemove.node_id"))
+            nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.state.DirectoryRemove.node_id"),
+            keepsVacancy: raw.pointee.keeps_vacancy != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.keepsVacancy { writer.varint(2, self.keepsVacancy ? 1 : 0) }
         if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
     }
 }
@@ -406,6 +414,36 @@ extension MembershipCommand.RefoundGroup: ProtobufMapped {
     }
 }
 
+extension MembershipCommand {
+    /// Gives a spare node to a group that serves.
+    public struct AssignNode: Equatable, Sendable {
+        public var nodeID: NodeID
+        public var groupID: GroupID
+
+        public init(nodeID: NodeID = 0, groupID: GroupID = 0) {
+            self.nodeID = nodeID
+            self.groupID = groupID
+        }
+    }
+}
+
+extension MembershipCommand.AssignNode: ProtobufMapped {
+    public typealias Raw = Raftoral__State__DirectoryAssignNode
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__state__directory_assign_node__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.state.DirectoryAssignNode.node_id"),
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.state.DirectoryAssignNode.group_id"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.groupID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+        if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
+    }
+}
+
 /// A workflow group, or the plan of one.
 public struct GroupRecord: WireMessage {
     public var groupID: GroupID
@@ -414,7 +452,7 @@ public struct GroupRecord: WireMessage {
     public var sourceGroupID: GroupID
     /// Its first voters, in order. They stay here when they are removed.
     public var founders: [NodeID]
-    /// That the split moves.
+    /// That the split moves; none after a settled abort.
     public var namespaces: [NamespacePlace]
     /// An added group is from the beginning.
     public var isSettled: Bool
@@ -616,8 +654,12 @@ public struct MembershipState: WireMessage {
     /// In the order of their ids, like the claims.
     public var groups: [GroupRecord]
     public var claims: [NamespaceClaims]
+    /// The addresses and groups of removed members that will join again.
+    public var vacancies: [MembershipRecord]
+    /// Removed by a refounding: their replicas must never act again.
+    public var expelledNodeIDs: [NodeID]
 
-    public init(clusterID: String = "", highestNodeID: NodeID = 0, members: [MembershipRecord] = [], groupIDs: [GroupID] = [], removedNodeIDs: [NodeID] = [], protocolLevel: UInt32 = 0, roster: [UInt8] = [], groups: [GroupRecord] = [], claims: [NamespaceClaims] = []) {
+    public init(clusterID: String = "", highestNodeID: NodeID = 0, members: [MembershipRecord] = [], groupIDs: [GroupID] = [], removedNodeIDs: [NodeID] = [], protocolLevel: UInt32 = 0, roster: [UInt8] = [], groups: [GroupRecord] = [], claims: [NamespaceClaims] = [], vacancies: [MembershipRecord] = [], expelledNodeIDs: [NodeID] = []) {
         self.clusterID = clusterID
         self.highestNodeID = highestNodeID
         self.members = members
@@ -627,6 +669,8 @@ public struct MembershipState: WireMessage {
         self.roster = roster
         self.groups = groups
         self.claims = claims
+        self.vacancies = vacancies
+        self.expelledNodeIDs = expelledNodeIDs
     }
 }
 
@@ -653,11 +697,15 @@ extension MembershipState: ProtobufMessage {
             protocolLevel: raw.pointee.protocol_level,
             roster: FieldReader.bytes(raw.pointee.roster),
             groups: try FieldReader.list(raw.pointee.n_groups, raw.pointee.groups) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.state.DirectoryState.groups") },
-            claims: try FieldReader.list(raw.pointee.n_claims, raw.pointee.claims) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.state.DirectoryState.claims") })
+            claims: try FieldReader.list(raw.pointee.n_claims, raw.pointee.claims) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.state.DirectoryState.claims") },
+            vacancies: try FieldReader.list(raw.pointee.n_vacancies, raw.pointee.vacancies) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.state.DirectoryState.vacancies") },
+            expelledNodeIDs: try FieldReader.list(raw.pointee.n_expelled_node_ids, raw.pointee.expelled_node_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.state.DirectoryState.expelled_node_ids") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.expelledNodeIDs.isEmpty { let mark = writer.count; for element in self.expelledNodeIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(11, since: mark) }
+        for element in self.vacancies.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(10, since: mark) } }
         for element in self.claims.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(9, since: mark) } }
         for element in self.groups.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(8, since: mark) } }
         if !self.roster.isEmpty { writer.bytes(7, self.roster) }

@@ -23,6 +23,8 @@ typedef struct Raftoral__SplitGroupRequest Raftoral__SplitGroupRequest;
 typedef struct Raftoral__SplitGroupResponse Raftoral__SplitGroupResponse;
 typedef struct Raftoral__AbortSplitRequest Raftoral__AbortSplitRequest;
 typedef struct Raftoral__AbortSplitResponse Raftoral__AbortSplitResponse;
+typedef struct Raftoral__AssignNodeRequest Raftoral__AssignNodeRequest;
+typedef struct Raftoral__AssignNodeResponse Raftoral__AssignNodeResponse;
 typedef struct Raftoral__ListGroupsRequest Raftoral__ListGroupsRequest;
 typedef struct Raftoral__ListGroupsResponse Raftoral__ListGroupsResponse;
 typedef struct Raftoral__GroupSummary Raftoral__GroupSummary;
@@ -182,6 +184,32 @@ struct  Raftoral__AbortSplitResponse
 #define RAFTORAL__ABORT_SPLIT_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__abort_split_response__descriptor) \
     , 0 }
+
+
+/*
+ * Names a spare node and its future group.
+ */
+struct  Raftoral__AssignNodeRequest
+{
+  ProtobufCMessage base;
+  uint64_t node_id;
+  uint64_t group_id;
+};
+#define RAFTORAL__ASSIGN_NODE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__assign_node_request__descriptor) \
+    , 0, 0 }
+
+
+/*
+ * The node is a member of the group.
+ */
+struct  Raftoral__AssignNodeResponse
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__ASSIGN_NODE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__assign_node_response__descriptor) \
+     }
 
 
 /*
@@ -469,6 +497,44 @@ Raftoral__AbortSplitResponse *
 void   raftoral__abort_split_response__free_unpacked
                      (Raftoral__AbortSplitResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__AssignNodeRequest methods */
+void   raftoral__assign_node_request__init
+                     (Raftoral__AssignNodeRequest         *message);
+size_t raftoral__assign_node_request__get_packed_size
+                     (const Raftoral__AssignNodeRequest   *message);
+size_t raftoral__assign_node_request__pack
+                     (const Raftoral__AssignNodeRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__assign_node_request__pack_to_buffer
+                     (const Raftoral__AssignNodeRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__AssignNodeRequest *
+       raftoral__assign_node_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__assign_node_request__free_unpacked
+                     (Raftoral__AssignNodeRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__AssignNodeResponse methods */
+void   raftoral__assign_node_response__init
+                     (Raftoral__AssignNodeResponse         *message);
+size_t raftoral__assign_node_response__get_packed_size
+                     (const Raftoral__AssignNodeResponse   *message);
+size_t raftoral__assign_node_response__pack
+                     (const Raftoral__AssignNodeResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__assign_node_response__pack_to_buffer
+                     (const Raftoral__AssignNodeResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__AssignNodeResponse *
+       raftoral__assign_node_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__assign_node_response__free_unpacked
+                     (Raftoral__AssignNodeResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__ListGroupsRequest methods */
 void   raftoral__list_groups_request__init
                      (Raftoral__ListGroupsRequest         *message);
@@ -606,6 +672,12 @@ typedef void (*Raftoral__AbortSplitRequest_Closure)
 typedef void (*Raftoral__AbortSplitResponse_Closure)
                  (const Raftoral__AbortSplitResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__AssignNodeRequest_Closure)
+                 (const Raftoral__AssignNodeRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__AssignNodeResponse_Closure)
+                 (const Raftoral__AssignNodeResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__ListGroupsRequest_Closure)
                  (const Raftoral__ListGroupsRequest *message,
                   void *closure_data);
@@ -647,6 +719,10 @@ struct Raftoral__GroupService_Service
                       const Raftoral__AbortSplitRequest *input,
                       Raftoral__AbortSplitResponse_Closure closure,
                       void *closure_data);
+  void (*assign_node)(Raftoral__GroupService_Service *service,
+                      const Raftoral__AssignNodeRequest *input,
+                      Raftoral__AssignNodeResponse_Closure closure,
+                      void *closure_data);
   void (*describe_group)(Raftoral__GroupService_Service *service,
                          const Raftoral__DescribeGroupRequest *input,
                          Raftoral__DescribeGroupResponse_Closure closure,
@@ -663,6 +739,7 @@ void raftoral__group_service__init (Raftoral__GroupService_Service *service,
       function_prefix__ ## list_groups,\
       function_prefix__ ## split_group,\
       function_prefix__ ## abort_split,\
+      function_prefix__ ## assign_node,\
       function_prefix__ ## describe_group  }
 void raftoral__group_service__add_group(ProtobufCService *service,
                                         const Raftoral__AddGroupRequest *input,
@@ -680,6 +757,10 @@ void raftoral__group_service__abort_split(ProtobufCService *service,
                                           const Raftoral__AbortSplitRequest *input,
                                           Raftoral__AbortSplitResponse_Closure closure,
                                           void *closure_data);
+void raftoral__group_service__assign_node(ProtobufCService *service,
+                                          const Raftoral__AssignNodeRequest *input,
+                                          Raftoral__AssignNodeResponse_Closure closure,
+                                          void *closure_data);
 void raftoral__group_service__describe_group(ProtobufCService *service,
                                              const Raftoral__DescribeGroupRequest *input,
                                              Raftoral__DescribeGroupResponse_Closure closure,
@@ -695,6 +776,8 @@ extern const ProtobufCMessageDescriptor raftoral__split_group_request__descripto
 extern const ProtobufCMessageDescriptor raftoral__split_group_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__abort_split_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__abort_split_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__assign_node_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__assign_node_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__list_groups_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__list_groups_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__group_summary__descriptor;

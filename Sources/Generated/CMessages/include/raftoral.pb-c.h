@@ -861,17 +861,22 @@ struct  Raftoral__CommandOrigin
 
 
 /*
- * Both fields are empty unless the caller's data directory holds a node.
+ * All fields are empty unless the caller's data directory holds a node.
  */
 struct  Raftoral__MeetRequest
 {
   ProtobufCMessage base;
   char *cluster_id;
   uint64_t node_id;
+  /*
+   * of the directory; none: 0 and 1
+   */
+  size_t n_group_ids;
+  uint64_t *group_ids;
 };
 #define RAFTORAL__MEET_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__meet_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0,NULL }
 
 
 /*
@@ -2707,7 +2712,7 @@ struct  Raftoral__ClusterStatusRequest
 {
   ProtobufCMessage base;
   /*
-   * with several groups or spare nodes: each group that the node does not have, and group 0, as its leader sees it
+   * with several groups or spare nodes: all groups, each as its leader sees it if that answers
    */
   protobuf_c_boolean all_groups;
 };

@@ -26,6 +26,7 @@ typedef struct Raftoral__State__DirectoryDecideSplit Raftoral__State__DirectoryD
 typedef struct Raftoral__State__DirectorySettleSplit Raftoral__State__DirectorySettleSplit;
 typedef struct Raftoral__State__DirectoryPublishNamespaces Raftoral__State__DirectoryPublishNamespaces;
 typedef struct Raftoral__State__DirectoryRefoundGroup Raftoral__State__DirectoryRefoundGroup;
+typedef struct Raftoral__State__DirectoryAssignNode Raftoral__State__DirectoryAssignNode;
 typedef struct Raftoral__State__GroupRecord Raftoral__State__GroupRecord;
 typedef struct Raftoral__State__NamespaceClaims Raftoral__State__NamespaceClaims;
 typedef struct Raftoral__State__DirectoryMember Raftoral__State__DirectoryMember;
@@ -47,7 +48,8 @@ typedef enum {
   RAFTORAL__STATE__DIRECTORY_COMMAND__COMMAND_DECIDE_SPLIT = 6,
   RAFTORAL__STATE__DIRECTORY_COMMAND__COMMAND_SETTLE_SPLIT = 7,
   RAFTORAL__STATE__DIRECTORY_COMMAND__COMMAND_PUBLISH_NAMESPACES = 8,
-  RAFTORAL__STATE__DIRECTORY_COMMAND__COMMAND_REFOUND_GROUP = 9
+  RAFTORAL__STATE__DIRECTORY_COMMAND__COMMAND_REFOUND_GROUP = 9,
+  RAFTORAL__STATE__DIRECTORY_COMMAND__COMMAND_ASSIGN_NODE = 10
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__STATE__DIRECTORY_COMMAND__COMMAND__CASE)
 } Raftoral__State__DirectoryCommand__CommandCase;
 
@@ -71,6 +73,7 @@ struct  Raftoral__State__DirectoryCommand
     Raftoral__State__DirectorySettleSplit *settle_split;
     Raftoral__State__DirectoryPublishNamespaces *publish_namespaces;
     Raftoral__State__DirectoryRefoundGroup *refound_group;
+    Raftoral__State__DirectoryAssignNode *assign_node;
   };
 };
 #define RAFTORAL__STATE__DIRECTORY_COMMAND__INIT \
@@ -115,10 +118,14 @@ struct  Raftoral__State__DirectoryRemove
 {
   ProtobufCMessage base;
   uint64_t node_id;
+  /*
+   * the node is being repaired, and will join again
+   */
+  protobuf_c_boolean keeps_vacancy;
 };
 #define RAFTORAL__STATE__DIRECTORY_REMOVE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__state__directory_remove__descriptor) \
-    , 0 }
+    , 0, 0 }
 
 
 /*
@@ -246,6 +253,20 @@ struct  Raftoral__State__DirectoryRefoundGroup
 
 
 /*
+ * Gives a spare node to a group that serves.
+ */
+struct  Raftoral__State__DirectoryAssignNode
+{
+  ProtobufCMessage base;
+  uint64_t node_id;
+  uint64_t group_id;
+};
+#define RAFTORAL__STATE__DIRECTORY_ASSIGN_NODE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__state__directory_assign_node__descriptor) \
+    , 0, 0 }
+
+
+/*
  * A workflow group, or the plan of one.
  */
 struct  Raftoral__State__GroupRecord
@@ -263,7 +284,7 @@ struct  Raftoral__State__GroupRecord
   size_t n_founders;
   uint64_t *founders;
   /*
-   * that the split moves
+   * that the split moves; none after a settled abort
    */
   size_t n_namespaces;
   Raftoral__NamespacePlace **namespaces;
@@ -376,10 +397,20 @@ struct  Raftoral__State__DirectoryState
   Raftoral__State__GroupRecord **groups;
   size_t n_claims;
   Raftoral__State__NamespaceClaims **claims;
+  /*
+   * the addresses and groups of removed members that will join again
+   */
+  size_t n_vacancies;
+  Raftoral__State__DirectoryMember **vacancies;
+  /*
+   * removed by a refounding: their replicas must never act again
+   */
+  size_t n_expelled_node_ids;
+  uint64_t *expelled_node_ids;
 };
 #define RAFTORAL__STATE__DIRECTORY_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__state__directory_state__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL }
+    , (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, 0,NULL, 0,NULL }
 
 
 /* Raftoral__State__DirectoryCommand methods */
@@ -572,6 +603,25 @@ Raftoral__State__DirectoryRefoundGroup *
 void   raftoral__state__directory_refound_group__free_unpacked
                      (Raftoral__State__DirectoryRefoundGroup *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__State__DirectoryAssignNode methods */
+void   raftoral__state__directory_assign_node__init
+                     (Raftoral__State__DirectoryAssignNode         *message);
+size_t raftoral__state__directory_assign_node__get_packed_size
+                     (const Raftoral__State__DirectoryAssignNode   *message);
+size_t raftoral__state__directory_assign_node__pack
+                     (const Raftoral__State__DirectoryAssignNode   *message,
+                      uint8_t             *out);
+size_t raftoral__state__directory_assign_node__pack_to_buffer
+                     (const Raftoral__State__DirectoryAssignNode   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__State__DirectoryAssignNode *
+       raftoral__state__directory_assign_node__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__state__directory_assign_node__free_unpacked
+                     (Raftoral__State__DirectoryAssignNode *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__State__GroupRecord methods */
 void   raftoral__state__group_record__init
                      (Raftoral__State__GroupRecord         *message);
@@ -680,6 +730,9 @@ typedef void (*Raftoral__State__DirectoryPublishNamespaces_Closure)
 typedef void (*Raftoral__State__DirectoryRefoundGroup_Closure)
                  (const Raftoral__State__DirectoryRefoundGroup *message,
                   void *closure_data);
+typedef void (*Raftoral__State__DirectoryAssignNode_Closure)
+                 (const Raftoral__State__DirectoryAssignNode *message,
+                  void *closure_data);
 typedef void (*Raftoral__State__GroupRecord_Closure)
                  (const Raftoral__State__GroupRecord *message,
                   void *closure_data);
@@ -708,6 +761,7 @@ extern const ProtobufCMessageDescriptor raftoral__state__directory_decide_split_
 extern const ProtobufCMessageDescriptor raftoral__state__directory_settle_split__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__state__directory_publish_namespaces__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__state__directory_refound_group__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__state__directory_assign_node__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__state__group_record__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__state__namespace_claims__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__state__directory_member__descriptor;

@@ -20,7 +20,7 @@ package enum ClusterCommands {
         @OptionGroup var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let asked = try await client.call(ClusterStatusRequest())
+            let asked = try await client.call(ClusterStatusRequest(allGroups: true))
             if options.output == .json {
                 Console.json(ClusterView(asked))
             } else {
@@ -39,7 +39,9 @@ package enum ClusterCommands {
                     problems.add(own)
                     answering.insert(own.nodeID)
                 }
-                for group in asked.groups { rows.append(row(member, group, own: own, asked)) }
+                for group in asked.groups where [.membership, member.group].contains(group.groupID) {
+                    rows.append(row(member, group, own: own, asked))
+                }
             }
             let hasLeaders = asked.groups.allSatisfy { $0.leaderNodeID != .none }
             let verdict = asked.verdict(answering: answering, hasLeader: hasLeaders).verdict

@@ -31,11 +31,12 @@ package struct StatusCommand: ClientCommand {
             cluster.archiveMilliseconds == 0 ? "" : " Archived until \(age(cluster.archiveMilliseconds, now)) ago."
         Console.show("\(cluster.health.symbol) \(cluster.verdict)\(archive)\(backup)")
         for note in cluster.notes { Console.show("  • \(note)") }
-        if cluster.health == .down {
+        if cluster.health == .down, overview.stateMilliseconds > 0 {
             let time = overview.stateMilliseconds > 1 ? " \(age(overview.stateMilliseconds, now)) ago" : ""
             Console.show("As this node last knew it\(time): \(overview.verdict)")
         } else {
-            let health: Health = overview.problems.isEmpty && overview.failedCount == 0 ? .well : .warning
+            let health: Health =
+                cluster.health != .down && overview.problems.isEmpty && overview.failedCount == 0 ? .well : .warning
             Console.show("\(health.symbol) \(overview.verdict)")
         }
         if overview.learnsAboutWorkers {
@@ -172,6 +173,7 @@ private struct StatusView: Encodable {
         var nodeID: UInt64
         var address, version: String
         var answers, isVoter, isLeader, isNonVoter: Bool
+        var placement: String?
     }
 
     var health, verdict, clusterHealth, clusterVerdict: String
@@ -195,7 +197,8 @@ private struct StatusView: Encodable {
         nodes = overview.cluster.nodes.map {
             Node(
                 nodeID: $0.nodeID.rawValue, address: $0.address, version: $0.version, answers: $0.answers,
-                isVoter: $0.isVoter, isLeader: $0.isLeader, isNonVoter: $0.isNonVoter)
+                isVoter: $0.isVoter, isLeader: $0.isLeader, isNonVoter: $0.isNonVoter,
+                placement: $0.placement.isEmpty ? nil : $0.placement)
         }
         (runningCount, stuckCount, learnsAboutWorkers) = (
             overview.runningCount, overview.stuckCount, overview.learnsAboutWorkers

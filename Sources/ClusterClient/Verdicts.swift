@@ -23,12 +23,14 @@ extension ClusterStatusResponse {
         let silent = members.filter { !answering.contains($0.nodeID) }
         let count = members.count - silent.count
         let spareCount = voters.count(where: answering.contains) - (voters.count / 2 + 1)
-        func names(_ members: [ClusterMember]) -> String {
-            members.map { "node \($0.nodeID) at \($0.address)" }.joined(separator: ", ")
-        }
         let answer =
             "\(count) of \(members.count) \(members.count == 1 ? "node" : "nodes") \(count == 1 ? "answers" : "answer")"
         var report = ClusterReport(health: .down, clusterID: clusterID, answeringNodeID: nodeID)
+        guard isUndivided else {
+            report.verdict = "\(answer)."
+            judgeGroups(in: &report, silent: silent, answering: answering)
+            return report
+        }
         if spareCount < 0 {
             report.verdict = "\(answer). The cluster has no majority, so workflows cannot make progress."
             report.notes = [
@@ -37,15 +39,7 @@ extension ClusterStatusResponse {
             ]
             return report
         }
-        report.notes = silent.map { lost in
-            guard let new = members.last(where: { $0.address == lost.address && answering.contains($0.nodeID) }) else {
-                return "Bring back \(names([lost])), or replace it: 'raftoral cluster replace'."
-            }
-            let fact = "Node \(new.nodeID) has taken the address of node \(lost.nodeID)"
-            return lost.successorNodeID != .none && (lost.isNonVoter || !new.isNonVoter)
-                ? "\(fact), and replaces it once it has caught up."
-                : "\(fact). If node \(lost.nodeID) is lost, run 'raftoral cluster replace \(lost.nodeID) \(new.nodeID)'."
-        }
+        report.notes = notes(on: silent, answering: answering)
         guard hasLeader else {
             report.verdict = "\(answer), but there is no leader, so workflows cannot make progress."
             report.notes.append("An election takes a moment. If this lasts, check that the nodes reach each other.")
@@ -60,5 +54,21 @@ extension ClusterStatusResponse {
             }
         report.verdict = "\(answer).\(tolerance)"
         return report
+    }
+
+    func names(_ members: [ClusterMember]) -> String {
+        members.map { "node \($0.nodeID) at \($0.address)" }.joined(separator: ", ")
+    }
+
+    func notes(on silent: [ClusterMember], answering: Set<NodeID>) -> [String] {
+        silent.map { lost in
+            guard let new = members.last(where: { $0.address == lost.address && answering.contains($0.nodeID) }) else {
+                return "Bring back \(names([lost])), or replace it: 'raftoral cluster replace'."
+            }
+            let fact = "Node \(new.nodeID) has taken the address of node \(lost.nodeID)"
+            return lost.successorNodeID != .none && (lost.isNonVoter || !new.isNonVoter)
+                ? "\(fact), and replaces it once it has caught up."
+                : "\(fact). If node \(lost.nodeID) is lost, run 'raftoral cluster replace \(lost.nodeID) \(new.nodeID)'."
+        }
     }
 }

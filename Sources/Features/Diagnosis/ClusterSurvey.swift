@@ -19,6 +19,9 @@ final class ClusterSurvey {
     /// The status warns of a node that has so many entries to apply.
     private static let lagEntryCountMax: UInt64 = 100_000
 
+    /// The status advises a split of a group whose state store has this size.
+    static let splitAdviceByteCount: UInt64 = 200 << 30
+
     private let node: NodeContext
     private unowned let router: Router
     private var waiters: [(Result) -> Void] = []
@@ -31,7 +34,7 @@ final class ClusterSurvey {
         waiters.append(completion)
         guard openCount == 0 else { return }
         (result, openCount) = (Result(events: node.history.events.reversed()), 1)
-        router.call(ClusterStatusRequest(), timeout: nil) { [self] status in
+        router.call(ClusterStatusRequest(allGroups: true), timeout: nil) { [self] status in
             result.status = (try? status.get()) ?? ClusterStatusResponse()
             for member in result.status.members { ask(member) }
             didEndCall()
@@ -93,28 +96,47 @@ extension ClusterSurvey.Result {
         var report = status.verdict(
             answering: Set(answers.keys), hasLeader: hasLeader || answers[group?.leaderNodeID ?? .none] != nil)
         let noteCount = report.notes.count
-        let newest = answers.values.map(\.appliedIndex).max() ?? 0
         for member in status.members {
+            let replicas = status.members.filter { $0.group == member.group && !$0.isSpare }
+            let newest = replicas.compactMap { answers[$0.nodeID]?.appliedIndex }.max() ?? 0
             let answer = answers[member.nodeID]
             let isKnown = answer?.facts != nil
             let node = NodeReport(
                 nodeID: member.nodeID, address: member.address, answers: answer != nil,
-                isVoter: status.voters.contains(member.nodeID),
-                isLeader: answer != nil && group?.leaderNodeID == member.nodeID,
-                lagEntryCount: isKnown ? newest - (answer?.appliedIndex ?? newest) : 0,
+                isVoter: status.voters(of: member.group).contains(member.nodeID),
+                isLeader: answer != nil && status.leader(of: member.group) == member.nodeID,
+                lagEntryCount: isKnown && !member.isSpare ? newest - (answer?.appliedIndex ?? newest) : 0,
                 diskProblem: isKnown ? answer?.diskProblem ?? "" : member.diskProblem, version: answer?.version ?? "",
-                facts: answer?.facts, isNonVoter: member.isNonVoter, successorNodeID: member.successorNodeID)
+                facts: answer?.facts, isNonVoter: member.isNonVoter, successorNodeID: member.successorNodeID,
+                placement: status.placement(of: member))
             report.nodes.append(node)
             report.notes += ClusterSurvey.notes(on: node, nowMilliseconds: nowMilliseconds)
-            report.backupMilliseconds = max(report.backupMilliseconds, node.facts?.backupMilliseconds ?? 0)
-            report.archiveMilliseconds = max(report.archiveMilliseconds, node.facts?.archiveMilliseconds ?? 0)
         }
+        // A restore needs all groups, so the oldest one counts.
+        report.backupMilliseconds = highest(\.backupMilliseconds).map(\.value).min() ?? 0
+        report.archiveMilliseconds = highest(\.archiveMilliseconds).map(\.value).min() ?? 0
         if Set(report.nodes.compactMap { $0.facts?.archiveLocation.split(separator: "/") }).count > 1 {
             report.notes.append("The nodes differ in --archive, and only the leader uploads: give all the same value.")
         }
         if report.health == .well, report.notes.count > noteCount { report.health = .warning }
+        report.notes += status.zoneAdvice + splitAdvice
         report.events = events
         return report
+    }
+
+    /// Of the nodes of each workflow group.
+    private func highest<Value: BinaryInteger>(_ fact: (NodeFacts) -> Value) -> [(group: GroupID, value: Value)] {
+        status.workflowGroups.map { group in
+            let facts = status.members.filter { $0.group == group }.compactMap { answers[$0.nodeID]?.facts }
+            return (group, facts.map(fact).max() ?? 0)
+        }
+    }
+
+    private var splitAdvice: [String] {
+        highest(\.storeBytes).filter { $0.value >= ClusterSurvey.splitAdviceByteCount }.map {
+            "Group \($0.group) stores \($0.value >> 30) GiB, so replacing a node or restoring takes long. "
+                + "Move namespaces to new nodes with 'raftoral group split \($0.group)', or shorten their retention."
+        }
     }
 }
 

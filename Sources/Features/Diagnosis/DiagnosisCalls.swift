@@ -8,63 +8,9 @@ import RaftoralWorkflows
 /// `raftoral.DiagnosisService`. Only the search waits for a majority: the other calls are needed most when there is none.
 struct DiagnosisCalls {
     let workflows: Workflows
-    unowned let router: Router
-    let cluster: ClusterSurvey
 
     /// Runs for which one call asks why they wait or have failed.
     private static let runCountMax = 1_000
-
-    func getOverview(_ call: any ServiceCall, _ request: GetOverviewRequest) {
-        let name = request.namespaceName
-        let readable = workflows.engine.namespaces.all.filter { router.caller(of: call, has: .reader, in: $0.name) }
-        guard request.allNamespaces || router.caller(of: call, has: .reader, in: name) else {
-            return call.fail(
-                .permissionDenied, "the overview needs the role reader for the namespace '\(name.prefix(255))'")
-        }
-        let asked = request.allNamespaces ? readable : [workflows.engine.namespaces[name]].compactMap { $0 }
-        guard request.allNamespaces || !asked.isEmpty else { return call.failForUnknownNamespace(name) }
-        var (overview, nodes): (GetOverviewResponse?, ClusterSurvey.Result?) = (nil, nil)
-        func answer() {
-            guard var overview, let nodes else { return }
-            let hasLeader = overview.stateMilliseconds == 0
-            overview.cluster = nodes.report(hasLeader: hasLeader, nowMilliseconds: overview.nowMilliseconds)
-            if overview.cluster.health != .well { overview.health = overview.cluster.health }
-            if !router.caller(of: call, has: .reader, in: nil) {
-                overview.cluster = ClusterReport(health: overview.cluster.health, verdict: overview.cluster.verdict)
-            }
-            overview.namespaces = readable.map(\.name).ordered()
-            overview.role = role(of: call, in: name)
-            if var summary = overview.summary {
-                if overview.cluster.health != .well { summary.health = overview.cluster.health }
-                for (index, one) in summary.namespaces.enumerated() {
-                    summary.namespaces[index].role = role(of: call, in: one.name)
-                }
-                overview.summary = summary
-            }
-            if !request.allNamespaces { overview.usage = asked.first.map(NamespaceUsage.init(of:)) }
-            call.respond(overview)
-        }
-        cluster.ask {
-            nodes = $0
-            answer()
-        }
-        let stateMilliseconds = max(1, workflows.engine.newestMilliseconds)
-        let query = OverviewQuery(
-            asked, summarizing: request.allNamespaces || request.withSummary ? readable : nil, workflows)
-        survey(asked.map(\.number).ordered(), for: call) { survey throws(StorageError) in
-            var overview = try query.answer(survey)
-            if !survey.pollers.hasLeader { overview.stateMilliseconds = stateMilliseconds }
-            return overview
-        } completion: {
-            overview = $0
-            answer()
-        }
-    }
-
-    private func role(of call: any ServiceCall, in namespace: String) -> String {
-        let roles: [(Method.Role, String)] = [(.admin, "admin"), (.operator_, "operator")]
-        return roles.first { router.caller(of: call, has: $0.0, in: namespace) }?.1 ?? "reader"
-    }
 
     private static func problem(inRunIDs ids: [String]) -> String? {
         ids.count > runCountMax ? "run_ids has more than \(runCountMax) ids: ask in several calls" : nil
@@ -124,7 +70,7 @@ struct DiagnosisCalls {
         }
     }
 
-    private func survey<Output: Sendable>(
+    func survey<Output: Sendable>(
         _ namespaces: [Namespace.Number], detailing name: String = "", for call: any ServiceCall,
         _ query: @escaping @Sendable (WaitSurvey) throws(StorageError) -> Output, completion: @escaping (Output) -> Void
     ) {

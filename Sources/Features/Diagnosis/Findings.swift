@@ -54,8 +54,7 @@ extension WaitSurvey {
             let own = findings.filter { $0.problem.reason == kind.reason }
             guard !own.isEmpty else { continue }
             let count = own.reduce(0) { $0 + $1.problem.count }
-            overview.health = .warning
-            overview.verdict += " \(count) \(count == 1 ? kind.one : kind.many)."
+            overview.findings.append(WaitCount(reason: kind.reason, count: count))
             for finding in own.prefix(Self.findingCountMax) { overview.problems.append(try problem(of: finding)) }
             overview.omittedProblemCount += UInt32(clamping: own.count - Self.findingCountMax)
             if kind.reason == .deadlock, let place = overview.waiting.firstIndex(where: { $0.reason == .child }) {

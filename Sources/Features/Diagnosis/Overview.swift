@@ -46,11 +46,11 @@ extension WaitSurvey {
             overview.runningActivityCount += try runningCount(of: .activity, in: namespace)
             overview.runningOperationCount += try runningCount(of: .operation, in: namespace)
         }
-        overview.health = problems.isEmpty ? .well : .warning
-        overview.verdict = Self.verdict(overview, problemCount: problems.count)
+        overview.stuckProblemCount = UInt32(problems.count)
         try addCallbackProblems(to: &overview, names)
         let findings = try findings(names, types, schedules) + ofNamespaces
         try add(findings, to: &overview)
+        overview.judge()
         return (overview, findings)
     }
 
@@ -61,29 +61,6 @@ extension WaitSurvey {
 
     static func count(_ entries: [Entry]) -> UInt64 {
         entries.reduce(0) { $0 + UInt64(clamping: $1.group.count) }
-    }
-
-    private static func verdict(_ overview: GetOverviewResponse, problemCount: Int) -> String {
-        func subject(_ workflows: UInt64, _ activities: UInt64, _ operations: UInt64) -> String {
-            let parts = [
-                (workflows, "workflow", "workflows"), (activities, "activity", "activities"),
-                (operations, "operation", "operations"),
-            ].filter {
-                $0.0 > 0
-            }
-            let counts = parts.map { "\($0.0) \($0.0 == 1 ? $0.1 : $0.2)" }
-            let names =
-                counts.count == 3 ? "\(counts[0]), \(counts[1]) and \(counts[2])" : counts.joined(separator: " and ")
-            return names + (workflows &+ activities &+ operations == 1 ? " is" : " are")
-        }
-        guard problemCount == 0 else {
-            return subject(overview.stuckCount, overview.stuckActivityCount, overview.stuckOperationCount)
-                + " stuck\(problemCount == 1 ? "" : ", for \(problemCount) reasons")."
-        }
-        return overview.runningCount == 0 && overview.runningActivityCount == 0 && overview.runningOperationCount == 0
-            ? "No workflow is running."
-            : subject(overview.runningCount, overview.runningActivityCount, overview.runningOperationCount)
-                + " running, and none is stuck."
     }
 
     /// The largest first; each with its oldest group first.

@@ -18,8 +18,6 @@ extension WaitSurvey {
         guard !failing.isEmpty else { return }
         let count = failing.reduce(0) { $0 + $1.count }
         overview.failingCallbackCount = UInt64(clamping: count)
-        overview.health = .warning
-        overview.verdict += count == 1 ? " 1 callback keeps failing." : " \(count) callbacks keep failing."
         for callbacks in failing {
             if overview.problems.count >= Self.problemCountMax {
                 overview.omittedProblemCount += 1

@@ -96,13 +96,10 @@ struct FailureSurvey {
         addCount(of: names, to: &overview)
     }
 
-    /// Single failures are normal in many applications, so only a jump changes the health. Its sentence then stands for this one.
     func addCount(of names: Set<String>, to overview: inout GetOverviewResponse) {
         let own = groups.map(\.report).filter { names.contains($0.namespace) }
-        let count: UInt64 = own.reduce(0) { $0 + $1.count }
-        overview.failedCount = count
-        guard count > 0, !overview.problems.contains(where: { $0.reason == .runsFail }) else { return }
-        let number = own.contains(where: \.isEstimate) ? "About \(count)" : "\(count)"
-        overview.verdict += count == 1 ? " 1 workflow has failed." : " \(number) workflows have failed."
+        overview.failedCount = own.reduce(0) { $0 + $1.count }
+        overview.isFailedCountEstimate = own.contains(where: \.isEstimate)
+        overview.judge()
     }
 }

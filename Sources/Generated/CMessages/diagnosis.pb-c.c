@@ -52,6 +52,51 @@ void   raftoral__get_overview_request__free_unpacked
   assert(message->base.descriptor == &raftoral__get_overview_request__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__get_group_overview_request__init
+                     (Raftoral__GetGroupOverviewRequest         *message)
+{
+  static const Raftoral__GetGroupOverviewRequest init_value = RAFTORAL__GET_GROUP_OVERVIEW_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__get_group_overview_request__get_packed_size
+                     (const Raftoral__GetGroupOverviewRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__get_group_overview_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__get_group_overview_request__pack
+                     (const Raftoral__GetGroupOverviewRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__get_group_overview_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__get_group_overview_request__pack_to_buffer
+                     (const Raftoral__GetGroupOverviewRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__get_group_overview_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__GetGroupOverviewRequest *
+       raftoral__get_group_overview_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__GetGroupOverviewRequest *)
+     protobuf_c_message_unpack (&raftoral__get_group_overview_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__get_group_overview_request__free_unpacked
+                     (Raftoral__GetGroupOverviewRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__get_group_overview_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__get_overview_response__init
                      (Raftoral__GetOverviewResponse         *message)
 {
@@ -2096,7 +2141,84 @@ const ProtobufCMessageDescriptor raftoral__get_overview_request__descriptor =
   (ProtobufCMessageInit) raftoral__get_overview_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_descriptors[26] =
+static const ProtobufCFieldDescriptor raftoral__get_group_overview_request__field_descriptors[4] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetGroupOverviewRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_restricted",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetGroupOverviewRequest, is_restricted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "readable",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__GetGroupOverviewRequest, n_readable),
+    offsetof(Raftoral__GetGroupOverviewRequest, readable),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "wants_only_names",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetGroupOverviewRequest, wants_only_names),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__get_group_overview_request__field_indices_by_name[] = {
+  1,   /* field[1] = is_restricted */
+  0,   /* field[0] = namespace */
+  2,   /* field[2] = readable */
+  3,   /* field[3] = wants_only_names */
+};
+static const ProtobufCIntRange raftoral__get_group_overview_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__get_group_overview_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.GetGroupOverviewRequest",
+  "GetGroupOverviewRequest",
+  "Raftoral__GetGroupOverviewRequest",
+  "raftoral",
+  sizeof(Raftoral__GetGroupOverviewRequest),
+  4,
+  raftoral__get_group_overview_request__field_descriptors,
+  raftoral__get_group_overview_request__field_indices_by_name,
+  1,  raftoral__get_group_overview_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__get_group_overview_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_descriptors[29] =
 {
   {
     "health",
@@ -2410,13 +2532,51 @@ static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_failed_count_estimate",
+    184,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetOverviewResponse, is_failed_count_estimate),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stuck_problem_count",
+    185,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetOverviewResponse, stuck_problem_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "findings",
+    186,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__GetOverviewResponse, n_findings),
+    offsetof(Raftoral__GetOverviewResponse, findings),
+    &raftoral__wait_count__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_overview_response__field_indices_by_name[] = {
   2,   /* field[2] = cluster */
   25,   /* field[25] = failed_count */
   18,   /* field[18] = failing_callback_count */
   23,   /* field[23] = failures */
+  28,   /* field[28] = findings */
   0,   /* field[0] = health */
+  26,   /* field[26] = is_failed_count_estimate */
   13,   /* field[13] = learns_about_workers */
   14,   /* field[14] = namespaces */
   11,   /* field[11] = now_milliseconds */
@@ -2432,6 +2592,7 @@ static const unsigned raftoral__get_overview_response__field_indices_by_name[] =
   17,   /* field[17] = stuck_activity_count */
   9,   /* field[9] = stuck_count */
   20,   /* field[20] = stuck_operation_count */
+  27,   /* field[27] = stuck_problem_count */
   10,   /* field[10] = stuck_query */
   22,   /* field[22] = summary */
   6,   /* field[6] = types */
@@ -2447,7 +2608,7 @@ static const ProtobufCIntRange raftoral__get_overview_response__number_ranges[6 
   { 95, 19 },
   { 170, 21 },
   { 180, 22 },
-  { 0, 26 }
+  { 0, 29 }
 };
 const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor =
 {
@@ -2457,7 +2618,7 @@ const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor =
   "Raftoral__GetOverviewResponse",
   "raftoral",
   sizeof(Raftoral__GetOverviewResponse),
-  26,
+  29,
   raftoral__get_overview_response__field_descriptors,
   raftoral__get_overview_response__field_indices_by_name,
   6,  raftoral__get_overview_response__number_ranges,
@@ -4744,7 +4905,7 @@ const ProtobufCMessageDescriptor raftoral__cluster_report__descriptor =
   (ProtobufCMessageInit) raftoral__cluster_report__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__node_report__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__node_report__field_descriptors[12] =
 {
   {
     "node_id",
@@ -4878,6 +5039,18 @@ static const ProtobufCFieldDescriptor raftoral__node_report__field_descriptors[1
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "placement",
+    22,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NodeReport, placement),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__node_report__field_indices_by_name[] = {
   1,   /* field[1] = address */
@@ -4889,6 +5062,7 @@ static const unsigned raftoral__node_report__field_indices_by_name[] = {
   3,   /* field[3] = is_voter */
   5,   /* field[5] = lag_entry_count */
   0,   /* field[0] = node_id */
+  11,   /* field[11] = placement */
   10,   /* field[10] = successor_node_id */
   7,   /* field[7] = version */
 };
@@ -4896,7 +5070,7 @@ static const ProtobufCIntRange raftoral__node_report__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 20, 9 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raftoral__node_report__descriptor =
 {
@@ -4906,14 +5080,14 @@ const ProtobufCMessageDescriptor raftoral__node_report__descriptor =
   "Raftoral__NodeReport",
   "raftoral",
   sizeof(Raftoral__NodeReport),
-  11,
+  12,
   raftoral__node_report__field_descriptors,
   raftoral__node_report__field_indices_by_name,
   2,  raftoral__node_report__number_ranges,
   (ProtobufCMessageInit) raftoral__node_report__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__node_facts__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__node_facts__field_descriptors[11] =
 {
   {
     "started_milliseconds",
@@ -5035,6 +5209,18 @@ static const ProtobufCFieldDescriptor raftoral__node_facts__field_descriptors[10
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "store_bytes",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NodeFacts, store_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__node_facts__field_indices_by_name[] = {
   7,   /* field[7] = archive_location */
@@ -5047,11 +5233,12 @@ static const unsigned raftoral__node_facts__field_indices_by_name[] = {
   1,   /* field[1] = memory_bytes */
   9,   /* field[9] = problems */
   0,   /* field[0] = started_milliseconds */
+  10,   /* field[10] = store_bytes */
 };
 static const ProtobufCIntRange raftoral__node_facts__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__node_facts__descriptor =
 {
@@ -5061,7 +5248,7 @@ const ProtobufCMessageDescriptor raftoral__node_facts__descriptor =
   "Raftoral__NodeFacts",
   "raftoral",
   sizeof(Raftoral__NodeFacts),
-  10,
+  11,
   raftoral__node_facts__field_descriptors,
   raftoral__node_facts__field_indices_by_name,
   1,  raftoral__node_facts__number_ranges,
@@ -6486,7 +6673,7 @@ const ProtobufCEnumDescriptor raftoral__health__descriptor =
   raftoral__health__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__diagnosis_service__method_descriptors[8] =
+static const ProtobufCMethodDescriptor raftoral__diagnosis_service__method_descriptors[9] =
 {
   { "GetOverview", &raftoral__get_overview_request__descriptor, &raftoral__get_overview_response__descriptor },
   { "GetWaits", &raftoral__get_waits_request__descriptor, &raftoral__get_waits_response__descriptor },
@@ -6496,9 +6683,11 @@ static const ProtobufCMethodDescriptor raftoral__diagnosis_service__method_descr
   { "SearchWorkflows", &raftoral__search_workflows_request__descriptor, &raftoral__search_workflows_response__descriptor },
   { "GetPollers", &raftoral__get_pollers_request__descriptor, &raftoral__get_pollers_response__descriptor },
   { "GetNodeReport", &raftoral__get_node_report_request__descriptor, &raftoral__get_node_report_response__descriptor },
+  { "GetGroupOverview", &raftoral__get_group_overview_request__descriptor, &raftoral__get_overview_response__descriptor },
 };
 const unsigned raftoral__diagnosis_service__method_indices_by_name[] = {
   4,        /* GetFailures */
+  8,        /* GetGroupOverview */
   7,        /* GetNodeReport */
   0,        /* GetOverview */
   6,        /* GetPollers */
@@ -6514,7 +6703,7 @@ const ProtobufCServiceDescriptor raftoral__diagnosis_service__descriptor =
   "DiagnosisService",
   "Raftoral__DiagnosisService",
   "raftoral",
-  8,
+  9,
   raftoral__diagnosis_service__method_descriptors,
   raftoral__diagnosis_service__method_indices_by_name
 };
@@ -6581,6 +6770,14 @@ void raftoral__diagnosis_service__get_node_report(ProtobufCService *service,
 {
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
   service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__diagnosis_service__get_group_overview(ProtobufCService *service,
+                                                     const Raftoral__GetGroupOverviewRequest *input,
+                                                     Raftoral__GetOverviewResponse_Closure closure,
+                                                     void *closure_data)
+{
+  assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
+  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__diagnosis_service__init (Raftoral__DiagnosisService_Service *service,
                                         Raftoral__DiagnosisService_ServiceDestroy destroy)

@@ -11,6 +11,7 @@ import RaftoralRaft
 package enum AllMessages {
     package static let types: [any ProtobufMessage.Type] = [
         GetOverviewRequest.self,
+        GetGroupOverviewRequest.self,
         GetOverviewResponse.self,
         OverallSummary.self,
         NamespaceSummary.self,

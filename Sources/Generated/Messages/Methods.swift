@@ -59,6 +59,7 @@ extension Method {
         Method("/raftoral.DiagnosisService/SearchWorkflows", role: .reader, audit: .none, namespace: .existing, size: .largeAnswer, target: "namespace=1"),
         Method("/raftoral.DiagnosisService/GetPollers", role: .peer, audit: .none, node: .leader, size: .peer),
         Method("/raftoral.DiagnosisService/GetNodeReport", role: .peer, audit: .none),
+        Method("/raftoral.DiagnosisService/GetGroupOverview", role: .peer, audit: .none, namespace: .existing, size: .peer, target: "namespace=1"),
         Method("/raftoral.RepairService/PlanRepair", role: .reader, audit: .none, namespace: .existing, level: 8, needsRuns: true, whenUnready: .leaves, target: "namespace=1 workflowId=2 runId=3"),
         Method("/raftoral.RepairService/RepairRun", role: .operator_, audit: .admin, namespace: .existing, level: 8, needsRuns: true, whenUnready: .leaves, target: "namespace=1 workflowId=2 runId=3", answeredTarget: "runId=1"),
         Method("/raftoral.RepairService/PlanBatchRepair", role: .reader, audit: .none, namespace: .existing, level: 8, needsRuns: true, whenUnready: .leaves, size: .largeAnswer, target: "namespace=1"),

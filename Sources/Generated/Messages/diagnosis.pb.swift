@@ -208,6 +208,53 @@ extension GetOverviewRequest: ProtobufMessage {
     }
 }
 
+/// Asks one workflow group for its part of an overview.
+public struct GetGroupOverviewRequest: WireMessage {
+    /// Empty: all of the group.
+    public var namespace: String
+    /// To the namespaces in `readable`.
+    public var isRestricted: Bool
+    public var readable: [String]
+    public var wantsOnlyNames: Bool
+
+    public init(namespace: String = "", isRestricted: Bool = false, readable: [String] = [], wantsOnlyNames: Bool = false) {
+        self.namespace = namespace
+        self.isRestricted = isRestricted
+        self.readable = readable
+        self.wantsOnlyNames = wantsOnlyNames
+    }
+}
+
+extension GetGroupOverviewRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__GetGroupOverviewRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__get_group_overview_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.GetGroupOverviewRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__get_group_overview_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetGroupOverviewRequest.namespace"),
+            isRestricted: raw.pointee.is_restricted != 0,
+            readable: try FieldReader.list(raw.pointee.n_readable, raw.pointee.readable) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.GetGroupOverviewRequest.readable") },
+            wantsOnlyNames: raw.pointee.wants_only_names != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.wantsOnlyNames { writer.varint(4, self.wantsOnlyNames ? 1 : 0) }
+        for element in self.readable.reversed() { writer.text(3, element) }
+        if self.isRestricted { writer.varint(2, self.isRestricted ? 1 : 0) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
 public struct GetOverviewResponse: WireMessage {
     /// Of the cluster and the workflows together.
     public var health: Health
@@ -254,8 +301,13 @@ public struct GetOverviewResponse: WireMessage {
     public var omittedFailureCount: UInt32
     /// The runs of all groups.
     public var failedCount: UInt64
+    public var isFailedCountEstimate: Bool
+    /// The problems of stuck runs, also omitted ones.
+    public var stuckProblemCount: UInt32
+    /// The sums of the problems that are no stuck runs, by reason.
+    public var findings: [WaitCount]
 
-    public init(health: Health = .unspecified, verdict: String = "", cluster: ClusterReport, problems: [WorkflowProblem] = [], omittedProblemCount: UInt32 = 0, waiting: [WaitCount] = [], types: [TypeReport] = [], omittedTypeCount: UInt32 = 0, runningCount: UInt64 = 0, stuckCount: UInt64 = 0, stuckQuery: String = "", nowMilliseconds: Int64 = 0, stateMilliseconds: Int64 = 0, learnsAboutWorkers: Bool = false, namespaces: [String] = [], runningActivityCount: UInt64 = 0, stuckActivityCount: UInt64 = 0, failingCallbackCount: UInt64 = 0, runningOperationCount: UInt64 = 0, stuckOperationCount: UInt64 = 0, role: String = "", usage: NamespaceUsage? = nil, summary: OverallSummary? = nil, failures: [FailureGroup] = [], omittedFailureCount: UInt32 = 0, failedCount: UInt64 = 0) {
+    public init(health: Health = .unspecified, verdict: String = "", cluster: ClusterReport, problems: [WorkflowProblem] = [], omittedProblemCount: UInt32 = 0, waiting: [WaitCount] = [], types: [TypeReport] = [], omittedTypeCount: UInt32 = 0, runningCount: UInt64 = 0, stuckCount: UInt64 = 0, stuckQuery: String = "", nowMilliseconds: Int64 = 0, stateMilliseconds: Int64 = 0, learnsAboutWorkers: Bool = false, namespaces: [String] = [], runningActivityCount: UInt64 = 0, stuckActivityCount: UInt64 = 0, failingCallbackCount: UInt64 = 0, runningOperationCount: UInt64 = 0, stuckOperationCount: UInt64 = 0, role: String = "", usage: NamespaceUsage? = nil, summary: OverallSummary? = nil, failures: [FailureGroup] = [], omittedFailureCount: UInt32 = 0, failedCount: UInt64 = 0, isFailedCountEstimate: Bool = false, stuckProblemCount: UInt32 = 0, findings: [WaitCount] = []) {
         self.health = health
         self.verdict = verdict
         self.cluster = cluster
@@ -282,6 +334,9 @@ public struct GetOverviewResponse: WireMessage {
         self.failures = failures
         self.omittedFailureCount = omittedFailureCount
         self.failedCount = failedCount
+        self.isFailedCountEstimate = isFailedCountEstimate
+        self.stuckProblemCount = stuckProblemCount
+        self.findings = findings
     }
 }
 
@@ -325,11 +380,17 @@ extension GetOverviewResponse: ProtobufMessage {
             summary: try FieldReader.message(raw.pointee.summary),
             failures: try FieldReader.list(raw.pointee.n_failures, raw.pointee.failures) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GetOverviewResponse.failures") },
             omittedFailureCount: raw.pointee.omitted_failure_count,
-            failedCount: raw.pointee.failed_count)
+            failedCount: raw.pointee.failed_count,
+            isFailedCountEstimate: raw.pointee.is_failed_count_estimate != 0,
+            stuckProblemCount: raw.pointee.stuck_problem_count,
+            findings: try FieldReader.list(raw.pointee.n_findings, raw.pointee.findings) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GetOverviewResponse.findings") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.findings.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(186, since: mark) } }
+        if self.stuckProblemCount != 0 { writer.varint(185, UInt64(truncatingIfNeeded: self.stuckProblemCount)) }
+        if self.isFailedCountEstimate { writer.varint(184, self.isFailedCountEstimate ? 1 : 0) }
         if self.failedCount != 0 { writer.varint(183, UInt64(truncatingIfNeeded: self.failedCount)) }
         if self.omittedFailureCount != 0 { writer.varint(182, UInt64(truncatingIfNeeded: self.omittedFailureCount)) }
         for element in self.failures.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(181, since: mark) } }
@@ -1643,8 +1704,10 @@ public struct NodeReport: WireMessage {
     public var isNonVoter: Bool
     /// The node that has joined at its address and replaces it; 0: none.
     public var successorNodeID: NodeID
+    /// With zones or several groups: "group 2, zone b".
+    public var placement: String
 
-    public init(nodeID: NodeID = 0, address: String = "", answers: Bool = false, isVoter: Bool = false, isLeader: Bool = false, lagEntryCount: UInt64 = 0, diskProblem: String = "", version: String = "", facts: NodeFacts? = nil, isNonVoter: Bool = false, successorNodeID: NodeID = 0) {
+    public init(nodeID: NodeID = 0, address: String = "", answers: Bool = false, isVoter: Bool = false, isLeader: Bool = false, lagEntryCount: UInt64 = 0, diskProblem: String = "", version: String = "", facts: NodeFacts? = nil, isNonVoter: Bool = false, successorNodeID: NodeID = 0, placement: String = "") {
         self.nodeID = nodeID
         self.address = address
         self.answers = answers
@@ -1656,6 +1719,7 @@ public struct NodeReport: WireMessage {
         self.facts = facts
         self.isNonVoter = isNonVoter
         self.successorNodeID = successorNodeID
+        self.placement = placement
     }
 }
 
@@ -1684,11 +1748,13 @@ extension NodeReport: ProtobufMessage {
             version: try FieldReader.text(raw.pointee.version, "raftoral.NodeReport.version"),
             facts: try FieldReader.message(raw.pointee.facts),
             isNonVoter: raw.pointee.is_non_voter != 0,
-            successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.NodeReport.successor_node_id"))
+            successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.NodeReport.successor_node_id"),
+            placement: try FieldReader.text(raw.pointee.placement, "raftoral.NodeReport.placement"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.placement.isEmpty { writer.text(22, self.placement) }
         if self.successorNodeID.rawValue != 0 { writer.varint(21, UInt64(truncatingIfNeeded: self.successorNodeID.rawValue)) }
         if self.isNonVoter { writer.varint(20, self.isNonVoter ? 1 : 0) }
         if let value = self.facts { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
@@ -1717,8 +1783,10 @@ public struct NodeFacts: WireMessage {
     public var archiveMilliseconds: Int64
     /// What needs an operator, such as a file that cannot be reloaded.
     public var problems: [String]
+    /// Of its workflow group.
+    public var storeBytes: UInt64
 
-    public init(startedMilliseconds: Int64 = 0, memoryBytes: UInt64 = 0, cacheBytes: UInt64 = 0, cacheBytesMax: UInt64 = 0, diskFreeBytes: UInt64 = 0, certificateExpiryMilliseconds: Int64 = 0, backupMilliseconds: Int64 = 0, archiveLocation: String = "", archiveMilliseconds: Int64 = 0, problems: [String] = []) {
+    public init(startedMilliseconds: Int64 = 0, memoryBytes: UInt64 = 0, cacheBytes: UInt64 = 0, cacheBytesMax: UInt64 = 0, diskFreeBytes: UInt64 = 0, certificateExpiryMilliseconds: Int64 = 0, backupMilliseconds: Int64 = 0, archiveLocation: String = "", archiveMilliseconds: Int64 = 0, problems: [String] = [], storeBytes: UInt64 = 0) {
         self.startedMilliseconds = startedMilliseconds
         self.memoryBytes = memoryBytes
         self.cacheBytes = cacheBytes
@@ -1729,6 +1797,7 @@ public struct NodeFacts: WireMessage {
         self.archiveLocation = archiveLocation
         self.archiveMilliseconds = archiveMilliseconds
         self.problems = problems
+        self.storeBytes = storeBytes
     }
 }
 
@@ -1756,11 +1825,13 @@ extension NodeFacts: ProtobufMessage {
             backupMilliseconds: raw.pointee.backup_milliseconds,
             archiveLocation: try FieldReader.text(raw.pointee.archive_location, "raftoral.NodeFacts.archive_location"),
             archiveMilliseconds: raw.pointee.archive_milliseconds,
-            problems: try FieldReader.list(raw.pointee.n_problems, raw.pointee.problems) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.NodeFacts.problems") })
+            problems: try FieldReader.list(raw.pointee.n_problems, raw.pointee.problems) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.NodeFacts.problems") },
+            storeBytes: raw.pointee.store_bytes)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.storeBytes != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.storeBytes)) }
         for element in self.problems.reversed() { writer.text(10, element) }
         if self.archiveMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.archiveMilliseconds)) }
         if !self.archiveLocation.isEmpty { writer.text(8, self.archiveLocation) }
@@ -2560,6 +2631,7 @@ public enum DiagnosisServicePath {
     public static let searchWorkflows = "/raftoral.DiagnosisService/SearchWorkflows"
     public static let getPollers = "/raftoral.DiagnosisService/GetPollers"
     public static let getNodeReport = "/raftoral.DiagnosisService/GetNodeReport"
+    public static let getGroupOverview = "/raftoral.DiagnosisService/GetGroupOverview"
 }
 
 extension GetOverviewRequest: MethodRequest {
@@ -2606,6 +2678,12 @@ extension GetPollersRequest: MethodRequest {
 extension GetNodeReportRequest: MethodRequest {
     package typealias Answer = GetNodeReportResponse
     package static var methodPath: String { DiagnosisServicePath.getNodeReport }
+}
+
+extension GetGroupOverviewRequest: MethodRequest {
+    package typealias Answer = GetOverviewResponse
+    package static var methodPath: String { DiagnosisServicePath.getGroupOverview }
+    package var requestedNamespace: String { namespace }
 }
 
 /// The paths of `raftoral.RepairService`.

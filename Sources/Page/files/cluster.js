@@ -7,14 +7,14 @@ import { href, shared } from "./visit.js";
 const CERTIFICATE_WARNING_MILLISECONDS = 14 * 86400 * 1000;
 
 /** @param {NodeReport} node */
-function row({ nodeId, address, answers, isLeader, isVoter, isNonVoter, lagEntryCount, diskProblem, version, facts = {} }) {
+function row({ nodeId, address, answers, isLeader, isVoter, isNonVoter, lagEntryCount, diskProblem, version, placement, facts = {} }) {
   const expiry = int(facts.certificateExpiryMilliseconds);
   return {
     key: nodeId,
     cells: [
-      answers ? state("done", isLeader ? "Leader" : isVoter ? "Follower" : isNonVoter ? "Non-voter" : "Learner")
-        : state("failed", "No answer"),
-      [h("strong", `Node ${nodeId}`), " ", id(address)],
+      answers ? state("done", isLeader ? "Leader" : isVoter ? "Follower" : isNonVoter ? "Non-voter"
+        : placement?.startsWith("spare") ? "Spare" : "Learner") : state("failed", "No answer"),
+      [h("strong", `Node ${nodeId}`), " ", id(address), " ", muted(placement)],
       answers && (int(lagEntryCount) ? count(lagEntryCount) : muted("0")),
       facts.memoryBytes && bytes(facts.memoryBytes),
       facts.cacheBytesMax && `${Math.round((100 * int(facts.cacheBytes)) / int(facts.cacheBytesMax))} %`,

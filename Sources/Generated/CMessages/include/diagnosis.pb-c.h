@@ -16,6 +16,7 @@ PROTOBUF_C__BEGIN_DECLS
 
 
 typedef struct Raftoral__GetOverviewRequest Raftoral__GetOverviewRequest;
+typedef struct Raftoral__GetGroupOverviewRequest Raftoral__GetGroupOverviewRequest;
 typedef struct Raftoral__GetOverviewResponse Raftoral__GetOverviewResponse;
 typedef struct Raftoral__OverallSummary Raftoral__OverallSummary;
 typedef struct Raftoral__NamespaceSummary Raftoral__NamespaceSummary;
@@ -202,6 +203,29 @@ struct  Raftoral__GetOverviewRequest
     , (char *)protobuf_c_empty_string, 0, 0 }
 
 
+/*
+ * Asks one workflow group for its part of an overview.
+ */
+struct  Raftoral__GetGroupOverviewRequest
+{
+  ProtobufCMessage base;
+  /*
+   * empty: all of the group
+   */
+  char *namespace_;
+  /*
+   * to the namespaces in `readable`
+   */
+  protobuf_c_boolean is_restricted;
+  size_t n_readable;
+  char **readable;
+  protobuf_c_boolean wants_only_names;
+};
+#define RAFTORAL__GET_GROUP_OVERVIEW_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_group_overview_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0,NULL, 0 }
+
+
 struct  Raftoral__GetOverviewResponse
 {
   ProtobufCMessage base;
@@ -293,10 +317,20 @@ struct  Raftoral__GetOverviewResponse
    * the runs of all groups
    */
   uint64_t failed_count;
+  protobuf_c_boolean is_failed_count_estimate;
+  /*
+   * the problems of stuck runs, also omitted ones
+   */
+  uint32_t stuck_problem_count;
+  /*
+   * the sums of the problems that are no stuck runs, by reason
+   */
+  size_t n_findings;
+  Raftoral__WaitCount **findings;
 };
 #define RAFTORAL__GET_OVERVIEW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_overview_response__descriptor) \
-    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, NULL, NULL, 0,NULL, 0, 0 }
+    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, NULL, NULL, 0,NULL, 0, 0, 0, 0, 0,NULL }
 
 
 /*
@@ -921,10 +955,14 @@ struct  Raftoral__NodeReport
    * the node that has joined at its address and replaces it; 0: none
    */
   uint64_t successor_node_id;
+  /*
+   * with zones or several groups: "group 2, zone b"
+   */
+  char *placement;
 };
 #define RAFTORAL__NODE_REPORT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__node_report__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, 0, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -950,10 +988,14 @@ struct  Raftoral__NodeFacts
    */
   size_t n_problems;
   char **problems;
+  /*
+   * of its workflow group
+   */
+  uint64_t store_bytes;
 };
 #define RAFTORAL__NODE_FACTS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__node_facts__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL }
+    , 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0 }
 
 
 struct  Raftoral__ClusterEvent
@@ -1290,6 +1332,25 @@ Raftoral__GetOverviewRequest *
                       const uint8_t       *data);
 void   raftoral__get_overview_request__free_unpacked
                      (Raftoral__GetOverviewRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__GetGroupOverviewRequest methods */
+void   raftoral__get_group_overview_request__init
+                     (Raftoral__GetGroupOverviewRequest         *message);
+size_t raftoral__get_group_overview_request__get_packed_size
+                     (const Raftoral__GetGroupOverviewRequest   *message);
+size_t raftoral__get_group_overview_request__pack
+                     (const Raftoral__GetGroupOverviewRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__get_group_overview_request__pack_to_buffer
+                     (const Raftoral__GetGroupOverviewRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__GetGroupOverviewRequest *
+       raftoral__get_group_overview_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__get_group_overview_request__free_unpacked
+                     (Raftoral__GetGroupOverviewRequest *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__GetOverviewResponse methods */
 void   raftoral__get_overview_response__init
@@ -2132,6 +2193,9 @@ void   raftoral__get_node_report_response__free_unpacked
 typedef void (*Raftoral__GetOverviewRequest_Closure)
                  (const Raftoral__GetOverviewRequest *message,
                   void *closure_data);
+typedef void (*Raftoral__GetGroupOverviewRequest_Closure)
+                 (const Raftoral__GetGroupOverviewRequest *message,
+                  void *closure_data);
 typedef void (*Raftoral__GetOverviewResponse_Closure)
                  (const Raftoral__GetOverviewResponse *message,
                   void *closure_data);
@@ -2303,6 +2367,10 @@ struct Raftoral__DiagnosisService_Service
                           const Raftoral__GetNodeReportRequest *input,
                           Raftoral__GetNodeReportResponse_Closure closure,
                           void *closure_data);
+  void (*get_group_overview)(Raftoral__DiagnosisService_Service *service,
+                             const Raftoral__GetGroupOverviewRequest *input,
+                             Raftoral__GetOverviewResponse_Closure closure,
+                             void *closure_data);
 };
 typedef void (*Raftoral__DiagnosisService_ServiceDestroy)(Raftoral__DiagnosisService_Service *);
 void raftoral__diagnosis_service__init (Raftoral__DiagnosisService_Service *service,
@@ -2318,7 +2386,8 @@ void raftoral__diagnosis_service__init (Raftoral__DiagnosisService_Service *serv
       function_prefix__ ## get_failures,\
       function_prefix__ ## search_workflows,\
       function_prefix__ ## get_pollers,\
-      function_prefix__ ## get_node_report  }
+      function_prefix__ ## get_node_report,\
+      function_prefix__ ## get_group_overview  }
 void raftoral__diagnosis_service__get_overview(ProtobufCService *service,
                                                const Raftoral__GetOverviewRequest *input,
                                                Raftoral__GetOverviewResponse_Closure closure,
@@ -2351,6 +2420,10 @@ void raftoral__diagnosis_service__get_node_report(ProtobufCService *service,
                                                   const Raftoral__GetNodeReportRequest *input,
                                                   Raftoral__GetNodeReportResponse_Closure closure,
                                                   void *closure_data);
+void raftoral__diagnosis_service__get_group_overview(ProtobufCService *service,
+                                                     const Raftoral__GetGroupOverviewRequest *input,
+                                                     Raftoral__GetOverviewResponse_Closure closure,
+                                                     void *closure_data);
 typedef struct Raftoral__RepairService_Service Raftoral__RepairService_Service;
 struct Raftoral__RepairService_Service
 {
@@ -2414,6 +2487,7 @@ void raftoral__repair_service__start_batch_pause(ProtobufCService *service,
 extern const ProtobufCEnumDescriptor    raftoral__wait_reason__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__health__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_overview_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__get_group_overview_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__overall_summary__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__namespace_summary__descriptor;

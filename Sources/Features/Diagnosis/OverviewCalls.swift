@@ -1,0 +1,108 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralWorkflows
+
+/// Joins what the nodes say of themselves with the overview of the workflows.
+struct OverviewCalls {
+    let workflows: Workflows
+    unowned let router: Router
+    let cluster: ClusterSurvey
+
+    func getOverview(_ call: any ServiceCall, _ request: GetOverviewRequest) {
+        let name = request.namespaceName
+        guard request.allNamespaces || router.caller(of: call, has: .reader, in: name) else {
+            return call.fail(
+                .permissionDenied, "the overview needs the role reader for the namespace '\(name.prefix(255))'")
+        }
+        var (overview, nodes): (GetOverviewResponse?, ClusterSurvey.Result?) = (nil, nil)
+        func answer() { if let overview, let nodes { call.respond(complete(overview, nodes, request, for: call)) } }
+        func take(_ found: GetOverviewResponse) {
+            overview = found
+            answer()
+        }
+        cluster.ask {
+            nodes = $0
+            answer()
+        }
+        guard workflows.group.membership.isUndivided else {
+            return GroupOverviews(calls: self, call: call).gather(request, completion: take)
+        }
+        let readable = workflows.engine.namespaces.all.filter { router.caller(of: call, has: .reader, in: $0.name) }
+        read(request, readable, for: call, completion: take)
+    }
+
+    func getGroupOverview(_ call: any ServiceCall, _ request: GetGroupOverviewRequest) {
+        read(request, for: call) { call.respond($0) }
+    }
+
+    func read(
+        _ request: GetGroupOverviewRequest, for call: any ServiceCall,
+        completion: @escaping (GetOverviewResponse) -> Void
+    ) {
+        let names = Set(request.readable)
+        let readable = workflows.engine.namespaces.all.filter { !request.isRestricted || names.contains($0.name) }
+        if request.wantsOnlyNames {
+            return completion(GetOverviewResponse(cluster: ClusterReport(), namespaces: readable.map(\.name)))
+        }
+        let own = GetOverviewRequest(namespace: request.namespace, allNamespaces: request.namespace.isEmpty)
+        read(own, readable, for: call, completion: completion)
+    }
+
+    /// Reads this node's own store.
+    private func read(
+        _ request: GetOverviewRequest, _ readable: [Namespace], for call: any ServiceCall,
+        completion: @escaping (GetOverviewResponse) -> Void
+    ) {
+        let name = request.namespaceName
+        let asked = request.allNamespaces ? readable : [workflows.engine.namespaces[name]].compactMap { $0 }
+        guard request.allNamespaces || !asked.isEmpty else { return call.failForUnknownNamespace(name) }
+        let stateMilliseconds = max(1, workflows.engine.newestMilliseconds)
+        let query = OverviewQuery(
+            asked, summarizing: request.allNamespaces || request.withSummary ? readable : nil, workflows)
+        DiagnosisCalls(workflows: workflows).survey(asked.map(\.number).ordered(), for: call) {
+            survey throws(StorageError) in
+            var overview = try query.answer(survey)
+            if !survey.pollers.hasLeader { overview.stateMilliseconds = stateMilliseconds }
+            return overview
+        } completion: { (found: GetOverviewResponse) in
+            var overview = found
+            overview.namespaces = readable.map(\.name).ordered()
+            if !request.allNamespaces { overview.usage = asked.first.map(NamespaceUsage.init(of:)) }
+            completion(overview)
+        }
+    }
+
+    private func complete(
+        _ found: GetOverviewResponse, _ nodes: ClusterSurvey.Result, _ request: GetOverviewRequest,
+        for call: any ServiceCall
+    ) -> GetOverviewResponse {
+        var overview = found
+        let hasLeader = overview.stateMilliseconds == 0
+        overview.cluster = nodes.report(hasLeader: hasLeader, nowMilliseconds: overview.nowMilliseconds)
+        // The group that is down is not the one of this namespace.
+        if overview.cluster.health == .down, hasLeader, !request.allNamespaces, !nodes.status.isUndivided {
+            overview.cluster.health = .warning
+        }
+        if overview.cluster.health != .well { overview.health = overview.cluster.health }
+        if !router.caller(of: call, has: .reader, in: nil) {
+            overview.cluster = ClusterReport(health: overview.cluster.health, verdict: overview.cluster.verdict)
+        }
+        overview.role = role(of: call, in: request.namespaceName)
+        if var summary = overview.summary {
+            if overview.cluster.health != .well { summary.health = overview.cluster.health }
+            for (index, one) in summary.namespaces.enumerated() {
+                summary.namespaces[index].role = role(of: call, in: one.name)
+            }
+            overview.summary = summary
+        }
+        return overview
+    }
+
+    private func role(of call: any ServiceCall, in namespace: String) -> String {
+        let roles: [(Method.Role, String)] = [(.admin, "admin"), (.operator_, "operator")]
+        return roles.first { router.caller(of: call, has: $0.0, in: namespace) }?.1 ?? "reader"
+    }
+}

@@ -111,6 +111,7 @@ struct RaftoralCommand: ParsableCommand {
                 name: "Server",
                 subcommands: [
                     DevCommand.self, ServerCommand.self, TestServerCommand.self, ServeCommand.self, ClusterCommand.self,
+                    GroupCommand.self,
                     ConfigCommand.self, LogCommand.self,
                 ]),
             CommandGroup(

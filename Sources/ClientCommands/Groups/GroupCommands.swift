@@ -1,0 +1,118 @@
+import ArgumentParser
+import FoundationEssentials
+import RaftoralBase
+import RaftoralClusterClient
+import RaftoralMessages
+
+/// `raftoral group …`
+package struct GroupCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "group", abstract: "Scale out: put namespaces on further groups of nodes.",
+        subcommands: [GroupList.self, Add.self, Split.self, Abort.self])
+
+    package init() {}
+
+    struct NewNodes: ParsableArguments {
+        @Option(
+            help: ArgumentHelp(
+                "The ids of the spare nodes that form the group, separated by commas. (default: 3 nodes, spread over the zones)",
+                valueName: "ids"))
+        var nodes: String?
+
+        @Flag(help: "Do not wait until the group serves.") var noWait: Bool = false
+
+        private var numbers: [UInt64?] {
+            nodes?.split(separator: ",", omittingEmptySubsequences: false).map { UInt64($0.drop { $0 == " " }) } ?? []
+        }
+        var ids: [NodeID] { numbers.compactMap { $0 }.map { NodeID($0) } }
+
+        func validate() throws {
+            if numbers.contains(nil) {
+                throw ValidationError(
+                    "--nodes takes node ids, such as 4,5,6. 'raftoral group list' shows the spare nodes.")
+            }
+        }
+    }
+
+    struct Add: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "add", abstract: "Make an empty group of spare nodes.",
+            discussion: "Start the nodes with --peers and --spare first. A group cannot be removed or merged later.")
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var new: NewNodes
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let added = try await client.write(AddGroupRequest(nodeIDs: new.ids, requestID: UUID().uuidString))
+            if !new.noWait { try await GroupWatch(client: client, group: added.groupID).waitUntilServing() }
+            client.report(
+                NewGroupView(added.groupID, added.nodeIDs),
+                "added group \(added.groupID) on \(added.nodeIDs.named). Next: raftoral namespace create NAME --group \(added.groupID)"
+            )
+        }
+    }
+
+    struct Split: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "split", abstract: "Move namespaces to a new group of spare nodes, while they run.",
+            discussion: """
+                The new nodes first copy the whole group. Then calls for the namespaces pause for a moment. The cluster \
+                continues if this command ends. A committed split cannot be undone.
+                """)
+        @OptionGroup var options: ClientOptions
+        @Argument(help: "The group that has the namespaces now.") var group: UInt64
+        @Option(name: .shortAndLong, help: "A namespace to move. Repeat the flag for several.") var namespace:
+            [String] = []
+        @Option(help: .private) var halve: String?
+        @OptionGroup var new: NewNodes
+
+        func validate() throws {
+            if halve != nil { throw ValidationError(spreadingRefusal + " Move it as a whole with --namespace.") }
+            if namespace.isEmpty { throw ValidationError("Name the namespaces to move with --namespace.") }
+        }
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let plan = try await client.write(
+                SplitGroupRequest(
+                    groupID: GroupID(group), namespaces: namespace, nodeIDs: new.ids, requestID: UUID().uuidString))
+            let move =
+                "\(namespace.joined(separator: ", ")) from group \(group) to group \(plan.groupID) on \(plan.nodeIDs.named)"
+            let (view, begun) = (
+                NewGroupView(plan.groupID, plan.nodeIDs),
+                "moving \(move). To stop: raftoral group abort \(plan.groupID)"
+            )
+            if new.noWait { return client.report(view, begun) }
+            Console.error(begun.escapingControls())
+            try await GroupWatch(client: client, group: plan.groupID).waitUntilServing()
+            client.report(view, "moved \(move)")
+        }
+    }
+
+    struct Abort: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "abort", abstract: "Stop a split that is not committed yet.")
+        @OptionGroup var options: ClientOptions
+        @Argument(help: "The new group, or the one that is being split.") var group: UInt64
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let plan = try await client.write(AbortSplitRequest(groupID: GroupID(group))).groupID
+            client.report(
+                ["groupID": plan.rawValue],
+                "aborted the split to group \(plan). The namespaces stay where they are, and the new nodes become spare again"
+            )
+        }
+    }
+}
+
+let spreadingRefusal = "This release cannot spread one namespace over several groups."
+
+private struct NewGroupView: Encodable {
+    var groupID: UInt64
+    var nodeIDs: [UInt64]
+
+    init(_ group: GroupID, _ nodes: [NodeID]) { (groupID, nodeIDs) = (group.rawValue, nodes.map(\.rawValue)) }
+}
+
+extension [NodeID] {
+    var listed: String { map { "\($0)" }.joined(separator: ",") }
+    var named: String { "\(count == 1 ? "node" : "nodes") \(listed)" }
+}

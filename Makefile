@@ -1,6 +1,7 @@
 # `make cluster` and `make test` are all that a fresh machine needs; they install what is missing.
 
 NODES ?= 3
+GROUPS ?= 1
 PORT ?= 5001
 CONFIGURATION ?= release
 # PROGRAMS=FOLDER runs the programs that are built there, and builds none.
@@ -50,11 +51,11 @@ program: deps
 
 # The packages of the example worker are installed with the processor time that the build leaves.
 # The Swift packages are fetched while Debian's are installed; if that fails, the build tries again and says why.
-cluster: ## run NODES local nodes, workflows on them, and show their status
+cluster: ## run NODES local nodes for each of GROUPS groups, workflows on them, and show their status
 	@$(if $(PROGRAMS),,swift package resolve >/dev/null 2>&1 &) scripts/deps.sh && wait
 	@PIP_RETRIES=0 PIP_TIMEOUT=5 nice -n 19 scripts/venv.sh Examples >/dev/null 2>&1 &
 	@$(TRIAL_BUILD)
-	@RAFTORAL=$(or $(RAFTORAL),$(BUILT)/raftoral) scripts/cluster.sh start $(NODES) $(PORT)
+	@RAFTORAL=$(or $(RAFTORAL),$(BUILT)/raftoral) scripts/cluster.sh start $(NODES) $(PORT) $(GROUPS)
 	@$(if $(PROGRAMS)$(RAFTORAL)$(wildcard .build/optimized),,echo "This first build is only partly optimized. Run 'make build' before you measure or deploy it.")
 
 cluster-stop: ## stop the local cluster and delete its data

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A cluster on this machine: cluster.sh start [NODES] [FIRST_PORT] | stop | failover | status
+# A cluster on this machine: cluster.sh start [NODES] [FIRST_PORT] [GROUPS] | stop | failover | status
 # Everything lives under .cluster/, or RAFTORAL_CLUSTER: one data directory, log and pid file for each node.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -91,8 +91,25 @@ run_temporal_example() { # ADDRESS
     ((code == 0)) || { cat "$log" >&2; fail "the order did not end"; }
 }
 
+# Further spare nodes become a group with one namespace.
+add_group() { # GROUP COUNT FIRST_PORT
+    local group=$1 count=$2 entry port ids
+    entry=$(address "$3")
+    for port in $(seq $(($3 + (group - 1) * count)) $(($3 + group * count - 1))); do
+        say "▶ starting a spare node at $(address "$port")"
+        echo "$port" >>"$root/ports"
+        launch "$port" --peers "$entry" --spare
+        wait_until_running "$port"
+    done
+    ids=$("$raftoral" group list --address "$entry" --output json | field '",".join(map(str, d["spareNodeIDs"]))')
+    "$raftoral" group add --nodes "$ids" --address "$entry" --timeout 120
+    "$raftoral" namespace create "shop-$group" --group "$group" --address "$entry" --timeout 120
+    "$raftoral" workflow start --namespace "shop-$group" --type fibonacci --input '{"n":10}' --wait --address "$entry"
+}
+
 start() {
-    local count=${1:-3} first=${2:-5001} port
+    local count=${1:-3} first=${2:-5001} group_count=${3:-1} group port
+    [[ $group_count =~ ^[1-9][0-9]?$ ]] || fail "GROUPS is '$group_count': give the number of groups, such as 2"
     [ -x "$raftoral" ] || fail "$raftoral is missing: run 'make build'"
     if [ -f "$root/ports" ]; then
         for port in $(ports); do is_running "$port" && fail "a cluster runs already: 'make cluster-stop' ends it"; done
@@ -111,8 +128,9 @@ start() {
         wait_until_running "$port"
     done
     wait_for_voters "$((count < 5 ? count : 5))"
+    for ((group = 2; group <= group_count; group++)); do add_group "$group" "$count" "$first"; done
     trap - EXIT
-    say "✓ $count nodes are one cluster"
+    say "✓ $((count * group_count)) nodes are one cluster"
     say ""
     say "▶ running the sample workflow fibonacci on it"
     "$raftoral" workflow start --type fibonacci --input '{"n":30,"stepDelayMilliseconds":10}' --wait \
@@ -122,6 +140,7 @@ start() {
     say ""
     "$raftoral" cluster status --address "$(address "$first")"
     say ""
+    ((group_count == 1)) || { "$raftoral" group list --address "$(address "$first")" && say ""; }
     say "Next: 'make failover' kills the leader in the middle of a workflow; 'make cluster-stop' ends the cluster."
     say "Web UI: http://$(address "$first")/"
 }
@@ -200,5 +219,5 @@ case $command in
     stop) stop ;;
     failover) failover ;;
     status) require_cluster; "$raftoral" cluster status --address "$(address "$(any_running)")" ;;
-    *) fail "usage: cluster.sh start [NODES] [FIRST_PORT] | stop | failover | status" ;;
+    *) fail "usage: cluster.sh start [NODES] [FIRST_PORT] [GROUPS] | stop | failover | status" ;;
 esac

@@ -11,6 +11,13 @@ image:
 # 3 or 4 nodes survive the loss of one, and 5 the loss of two. 1 is for trials and restores.
 replicas: 3
 
+# Adds the pods to the cluster of another release, for a further workflow group.
+join:
+  # The first three pods of that release, as HOST:5001.
+  peers: []
+  # The group that new pods join. With 0 they are spare nodes.
+  group: 0
+
 # Kubernetes does not let an upgrade change these two.
 storage:
   size: 20Gi

@@ -24,8 +24,15 @@
 - --client-address={{ $any }}:7233
 - --admin-address={{ $any }}:9090
 - --advertise-address={{ include "raftoral.ownAddress" . }}
+{{- if .Values.join.peers }}
+# These pods are not among their peers, so they never found a cluster.
+- --bootstrap-expect={{ len .Values.join.peers }}
+- --peers={{ join "," .Values.join.peers }}
+- {{ if .Values.join.group }}--group={{ .Values.join.group }}{{ else }}--spare{{ end }}
+{{- else }}
 - --bootstrap-expect={{ min .Values.replicas 3 }}
 - --peers={{ include "raftoral.founders" . }}
+{{- end }}
 # The top of a volume belongs to root, and may have lost+found.
 - --data-dir=/data/node
 - --memory={{ .Values.memory }}

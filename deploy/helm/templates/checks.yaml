@@ -22,6 +22,12 @@
 {{- if and (or .archive.keep .archive.lagMax) (not .archive.location) }}
 {{- fail "archive.keep and archive.lagMax need archive.location." }}
 {{- end }}
+{{- if and .join.group (not .join.peers) }}
+{{- fail "join.group needs join.peers." }}
+{{- end }}
+{{- if and .join.peers (or .restore.file .restore.archive) (not .join.group) }}
+{{- fail "A restore into another release's cluster needs join.group." }}
+{{- end }}
 {{- if and .restore.file .restore.archive }}
 {{- fail "Set either restore.file or restore.archive." }}
 {{- end }}

@@ -81,7 +81,9 @@ package final class TracedEngine {
 
     /// Nil: the run is gone.
     func run(_ index: LogIndex) -> Run? {
-        guard let run = machine.run(index) else { return nil }
+        guard let run = machine.run(index) ?? machine.cache[index].flatMap({ machine.isFrozen($0) ? $0 : nil }) else {
+            return nil
+        }
         let (stored, history) = (run.takeUnstored(), run.history)
         return Run(
             state: stored.state, eventCount: history.count, event: { history.event($0) },

@@ -71,7 +71,11 @@ struct DueSchedules {
     }
 
     func nextMilliseconds(in engine: ExecutionMachine) -> Int64? {
-        var next = firsts.first?.milliseconds
+        var next: Int64?
+        firsts.ascending {
+            if !engine.mayHaveMoved($0.namespace) { next = $0.milliseconds }
+            return next == nil
+        }
         for queue in queues.keys {
             visitAdmitted(of: queue, engine) {
                 next = min(next ?? .max, $0.milliseconds)

@@ -13,8 +13,8 @@ final class Readiness {
         /// A read was confirmed, and the group has neither stalled nor been without a leader for long since.
         var isCaughtUp = false
         var isProbing = false
-        /// The node has caught up since its start, or has waited in vain for a leader.
-        var hasStarted = false
+        /// The node has caught up since its start.
+        var wasCaughtUp = false
         var ticksSinceConfirmation: UInt64 = 0
         var leaderlessTicks: UInt64 = 0
         /// For which the state store has kept the group from taking commands.
@@ -90,11 +90,16 @@ final class Readiness {
         guard node.phase == .running, !reconciler.isRemoved, reconciler.replacements.awaitedPredecessor == nil,
             diskProblem == nil, !fence.isStopped
         else { return false }
-        // Whoever restarts one node after the other waits for readiness, and must not take a group's majority.
-        guard states[.membership]?.hasStarted == true, !servesOwn || states[local.id]?.hasStarted == true else {
-            return false
-        }
+        guard hasStarted(.membership), !servesOwn || hasStarted(local.id) else { return false }
         return obstacleToOwnGroup == nil || router.reachesOtherGroup
+    }
+
+    /// Whoever restarts one node after the other waits for readiness, and must not take the majority of a group that works.
+    private func hasStarted(_ group: GroupID) -> Bool {
+        guard let state = states[group] else { return false }
+        return state.wasCaughtUp
+            || (group == .membership || router.findsNoOtherReplica(of: group))
+                && state.leaderlessTicks > 6 * UInt64(node.limits.raft.electionTicks)
     }
 
     private var diskProblem: String? {
@@ -149,9 +154,6 @@ final class Readiness {
         {
             state.isCaughtUp = false
         }
-        if state.isCaughtUp || state.leaderlessTicks > 4 * UInt64(node.limits.raft.electionTicks) {
-            state.hasStarted = true
-        }
         let isDue = !state.isCaughtUp || state.ticksSinceConfirmation >= probeTicks
         if isDue, !state.isProbing, group.leader != .none {
             state.isProbing = true
@@ -169,7 +171,7 @@ final class Readiness {
             guard var state = states[group.id] else { return }
             state.isProbing = false
             if case .success = result, group.leader != .none {
-                state.isCaughtUp = true
+                (state.isCaughtUp, state.wasCaughtUp) = (true, true)
                 if group.id != .membership { fence.hasCaughtUp = true }
                 state.ticksSinceConfirmation = 0
             }

@@ -42,7 +42,7 @@ def test_a_token_without_a_namespace_finds_its_group_from_every_node(processes):
 def test_the_owner_counts_forwarded_calls_for_the_quota(processes):
     groups = Groups(processes)
     groups.add("shop")
-    limits = pb.SetNamespaceLimitsRequest(namespace="shop", limits={"calls-per-second": 1})
+    limits = pb.SetNamespaceLimitsRequest(namespace="shop", limits={"calls_per_second": 1})
     rpc.WorkflowServiceStub(groups.entry.channel).SetNamespaceLimits(limits, timeout=PATIENCE)
     player = Player(groups.entry.channel, "order", "shop")
     outcomes = [call.peek() for call in [player.begin("ListSchedules") for _ in range(30)]]

@@ -37,6 +37,7 @@ final class KnownGroups: GroupDirectory {
             !peers.membership.isUndivided || local.id != .firstWorkflows || local.raft.machine.split != nil
         {
             router.isAmongGroups = true
+            local.timeWaits.reportProblems(of: local.id)
         }
     }
 

@@ -20,6 +20,19 @@ final class TimeWaits {
 
     init(node: NodeContext, time: ClusterTime) { (self.node, self.time) = (node, time) }
 
+    private lazy var weakTarget = WeakTarget(self)
+
+    /// Adds a skew to the node's problems.
+    func reportProblems(of group: GroupID) {
+        node.problems.add("clock") { [weak weakTarget] in
+            guard let skew = weakTarget?.object.node.clockSkewMilliseconds, skew > 0 else { return [] }
+            return [
+                "the clock of group \(group) is \(skew) ms behind that of another group, so calls between them wait or "
+                    + "fail: synchronize the clocks of all machines"
+            ]
+        }
+    }
+
     func add(_ milliseconds: Int64, in group: LocalGroup, completion: @escaping CallerAnswer.Completion) {
         guard node.phase != .stopped else { return completion(.failure(.shuttingDown)) }
         guard group.raft.machine.newestMilliseconds < milliseconds else { return completion(.success(())) }

@@ -88,6 +88,13 @@ final class Replicas {
         return unfit.isEmpty ? nil : unfit[attempt % unfit.count]
     }
 
+    /// Whether all other nodes of the group are known to be unfit or unreachable. Asking keeps that up to date.
+    func areAllUnfit(in group: GroupID) -> Bool {
+        let others = directory.replicas(of: group).map { need($0, in: group) }
+        for replica in others { probeIfStale(replica) }
+        return !others.contains { $0.seemsFit }
+    }
+
     private func need(_ place: GroupDirectory.Replica, in group: GroupID) -> Replica {
         if let replica = known[place.id], replica.group == group, replica.address == place.address {
             replica.neededTick = tickCount

@@ -56,6 +56,9 @@ extension Router {
     /// A node of another workflow group was fit to serve a moment ago.
     package var reachesOtherGroup: Bool { groups?.replicas.reachesOtherGroup ?? false }
 
+    /// No other node of the group is fit to serve it. The first answers are false, until the nodes have been probed.
+    package func findsNoOtherReplica(of group: GroupID) -> Bool { groups?.replicas.areAllUnfit(in: group) ?? false }
+
     /// Gives `body` the namespace of a worker's report, from whichever group has the task; an empty name if none has.
     package func findNamespace<Request: MethodRequest>(
         of report: Request, for call: any ServiceCall, _ body: @escaping (String) -> Void

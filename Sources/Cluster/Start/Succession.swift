@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralClusterClient
+import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralRaft
 import RaftoralStorage
@@ -9,9 +10,11 @@ import RaftoralStorage
 package enum Succession {
     /// Draws the id of a new cluster, and gives its members their ids. Returns nil when all node ids are spent.
     ///
-    /// Ids of the old cluster stay spent: by them the state remembers who proposed what.
+    /// Ids of the old cluster stay spent: by them the state remembers who proposed what. Plans that are still open count as
+    /// aborted. A group without a new member is awaited.
+    /// - Parameter origin: names the data that awaited groups must bring. Nil: any replica or backup of the old cluster.
     package static func membership(
-        after old: MembershipState, of members: [MembershipRecord], _ random: inout SeededRandom
+        after old: MembershipState, of members: [MembershipRecord], origin: String? = nil, _ random: inout SeededRandom
     ) -> MembershipState? {
         let spent = Set(old.removedNodeIDs + old.members.map(\.nodeID)).ordered()
         var (highest, members) = (max(old.highestNodeID, spent.last ?? .none), members)
@@ -20,9 +23,22 @@ package enum Succession {
             highest = NodeID(highest.rawValue + 1)
             members[place].nodeID = highest
         }
-        return MembershipState(
+        var new = MembershipState(
             clusterID: makeClusterID(&random), highestNodeID: highest, members: members, groupIDs: old.groupIDs,
             removedNodeIDs: spent, protocolLevel: old.protocolLevel)
+        let groups = old.workflowGroups
+        new.groups = old.continuing(with: groups).groups
+        // The claims may be of later entries than the groups have.
+        new.claims = old.claims.filter { groups.contains($0.groupID) }.map {
+            NamespaceClaims(groupID: $0.groupID, namespaces: $0.namespaces)
+        }
+        for group in groups where new.members(of: group).isEmpty {
+            var record = old.record(of: group) ?? GroupRecord(groupID: group)
+            if record.phase != .awaited { record.origin = origin ?? old.clusterID }
+            (record.phase, record.isSettled) = (.awaited, true)
+            new.setRecord(record)
+        }
+        return new
     }
 
     /// The voters with which a group of a promoted cluster begins. All standbys must agree on it, so it is no setting.

@@ -42,39 +42,58 @@ final class SplitPreparation {
 
     /// Calls `freeze` if all new nodes have applied nearly everything, and group 0 has just shown that it can decide.
     func check(now: Nanoseconds, then freeze: @escaping () -> Void) {
-        let haveLogs = plan.founders.allSatisfy {
-            local.raft.isCaughtUp($0, limits: node.limits.node) && peers.isFresh($0, now)
-        }
-        guard haveLogs, !isAsking else { return }
-        let caughtUpSince = caughtUpSince ?? now
-        self.caughtUpSince = caughtUpSince
-        let isPatient = now < caughtUpSince + .milliseconds(Self.splitHandOverMilliseconds)
-        if isPatient, plan.founders.contains(membershipGroup.leader) { return }
+        guard !isAsking else { return }
         isAsking = true
         var (openCount, isReady) = (plan.founders.count + 1, true)
         let answer = { [weak self] (isGood: Bool) in
             (openCount, isReady) = (openCount - 1, isReady && isGood)
             guard openCount == 0, let self else { return }
             isAsking = false
-            if isReady, node.clock.now < now + timeout { freeze() }
+            if isReady, node.clock.now < now + timeout, !awaitsHandOver(now) { freeze() }
         }
-        for founder in plan.founders { askWhetherApplied(founder, completion: answer) }
+        for founder in plan.founders { ask(founder, completion: answer) }
         membershipGroup.readBarrier { answer((try? $0.get()) != nil) }
     }
 
     private var timeout: Nanoseconds { .milliseconds(node.limits.node.handshakeTimeoutMilliseconds) }
 
-    /// Raft tells only how far a node has written its log.
-    private func askWhetherApplied(_ founder: NodeID, completion: @escaping (Bool) -> Void) {
-        guard let address = peers.address(of: founder) else { return completion(false) }
-        let (group, applied, distance) = (local.id, local.appliedIndex.rawValue, node.limits.node.caughtUpEntryCount)
+    private func awaitsHandOver(_ now: Nanoseconds) -> Bool {
+        let since = caughtUpSince ?? now
+        caughtUpSince = since
+        return plan.founders.contains(membershipGroup.leader)
+            && now < since + .milliseconds(Self.splitHandOverMilliseconds)
+    }
+
+    /// Raft tells only how far a node has written its log, and not how far it has applied it.
+    private func ask(_ founder: NodeID, completion: @escaping (_ isCaughtUp: Bool) -> Void) {
+        guard let address = peers.address(of: founder), let match = local.raft.progress(of: founder)?.match, match > 0
+        else {
+            return completion(false)
+        }
+        let (applied, limits) = (local.appliedIndex.rawValue, node.limits.node)
         peers.links.call(
             ClusterServicePath.status, ClusterStatusRequest().encoded(), to: founder, at: address, timeout: timeout
-        ) { result in
-            guard let status = try? ClusterStatusResponse(decoding: result.get()), status.nodeID == founder,
-                let replica = status.groups.first(where: { $0.groupID == group })
+        ) { [weak self] result in
+            guard let self, let status = try? ClusterStatusResponse(decoding: result.get()), status.nodeID == founder,
+                let replica = status.groups.first(where: { $0.groupID == self.local.id })
             else { return completion(false) }
-            completion(replica.appliedIndex.rawValue > applied - min(applied, distance + 1))
+            guard replica.lastIndex >= match else {
+                forget(founder)
+                return completion(false)
+            }
+            let hasApplied = replica.appliedIndex.rawValue >= applied - min(applied, limits.caughtUpEntryCount)
+            completion(hasApplied && local.raft.isCaughtUp(founder, limits: limits))
         }
+    }
+
+    /// The node has learnt late that its earlier plan was aborted, and has deleted entries that it had acknowledged. Raft never sends
+    /// those again to the same member, so it is removed, and `MembershipReconciler` adds it anew.
+    private func forget(_ founder: NodeID) {
+        let group = local.raft
+        guard node.phase == .running, group.isLeader, !group.hasConfChangeInFlight,
+            group.configuration.learners.contains(founder)
+        else { return }
+        try? group.proposeConfChange([ConfChangeSingle(kind: .remove, node: founder)])
+        node.requestTurn()
     }
 }

@@ -215,6 +215,7 @@ final class TestGroup: Group {
     let protocolLevel = Version.protocolLevel
     let takesCommands = true
     let attempts: AttemptGate? = nil
+    let storeByteCount: UInt64 = 0
     let diskProblem: String? = nil
     let members: [NodeID] = [1]
     let isRemoved = false

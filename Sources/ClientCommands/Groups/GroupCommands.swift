@@ -62,11 +62,10 @@ package struct GroupCommand: ParsableCommand {
         @Argument(help: "The group that has the namespaces now.") var group: UInt64
         @Option(name: .shortAndLong, help: "A namespace to move. Repeat the flag for several.") var namespace:
             [String] = []
-        @Option(help: .private) var halve: String?
+        @Option(help: .private, transform: refuseSpreading) var halve: String?
         @OptionGroup var new: NewNodes
 
         func validate() throws {
-            if halve != nil { throw ValidationError(spreadingRefusal + " Move it as a whole with --namespace.") }
             if namespace.isEmpty { throw ValidationError("Name the namespaces to move with --namespace.") }
         }
 
@@ -103,7 +102,12 @@ package struct GroupCommand: ParsableCommand {
     }
 }
 
-let spreadingRefusal = "This release cannot spread one namespace over several groups."
+/// Gives the reason to somebody who asks for shards of a namespace.
+@Sendable func refuseSpreading(_: String) throws -> String {
+    throw ValidationError(
+        "This release cannot spread one namespace over several groups. Use several namespaces, and place each with "
+            + "'namespace create --group' or 'group split --namespace'.")
+}
 
 private struct NewGroupView: Encodable {
     var groupID: UInt64

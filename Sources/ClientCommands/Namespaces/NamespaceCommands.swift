@@ -58,6 +58,7 @@ package struct NamespaceCommand: ParsableCommand {
         var retention = TimeSpan.forever
         @Option(help: ArgumentHelp("The workflow group that gets the namespace. The default is 1.", valueName: "id"))
         var group: UInt64?
+        @Option(help: .private, transform: refuseSpreading) var groups: String?
         @OptionGroup var details: Details
         @OptionGroup(title: "Quotas and limits, for an admin of the whole cluster") var limits: NamespaceLimitOptions
 

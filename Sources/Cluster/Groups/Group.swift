@@ -25,6 +25,8 @@ package protocol Group: AnyObject {
     var attempts: AttemptGate? { get }
     /// What is wrong with this node's disk; nil when it is healthy.
     var diskProblem: String? { get }
+    /// Of this node's state store, when it was last measured.
+    var storeByteCount: UInt64 { get }
     /// Of this node's proposals that are not applied yet.
     var proposalCount: Int { get }
 

@@ -54,6 +54,7 @@ final class LocalGroup: Group, RoutedGroup {
         raft.damage == nil && servesOwnGroup && disk.fullDisk(of: raft) == nil && fence?.mayServe != false
     }
     var attempts: AttemptGate? { fence?.attempts }
+    var storeByteCount: UInt64 { disk.reserve.storeByteCount }
     var diskProblem: String? { disk.problem(node.clock.now) }
     var proposalCount: Int { raft.proposals.count + deferred.count }
     var membership: MembershipState { peers.membership.state }

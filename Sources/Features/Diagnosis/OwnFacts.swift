@@ -46,7 +46,7 @@ final class OwnFacts: GroupService {
                 archiveLocation: node.configuration.archive?.location ?? "",
                 archiveMilliseconds: node.archive.index == 0
                     ? 0 : node.clock.wallMilliseconds - Int64(node.archive.ageMilliseconds),
-                problems: node.problems.sentences)
+                problems: node.problems.sentences, storeBytes: workflows.group.storeByteCount)
             call.respond(
                 GetNodeReportResponse(
                     nodeID: node.id, clusterID: node.clusterID, version: Version.text, facts: facts,
@@ -59,6 +59,11 @@ final class OwnFacts: GroupService {
             "raftoral_backup_timestamp_seconds",
             "When this node last sent a whole backup, in Unix time. 0: never.",
             Double(node.history.backupMilliseconds) / 1_000)
+        if workflows.group.id != .spare {
+            exposition.gauge(
+                "raftoral_store_bytes", "The size of the state store of this node's workflow group.",
+                workflows.group.storeByteCount, [("group", "\(workflows.group.id)")])
+        }
         if let diskFreeByteCount {
             exposition.gauge(
                 "raftoral_disk_free_bytes", "Free space for the data directory, at the scrape before.",

@@ -5179,6 +5179,186 @@ void   raftoral__begin_backup_request__free_unpacked
   assert(message->base.descriptor == &raftoral__begin_backup_request__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__read_membership_request__init
+                     (Raftoral__ReadMembershipRequest         *message)
+{
+  static const Raftoral__ReadMembershipRequest init_value = RAFTORAL__READ_MEMBERSHIP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__read_membership_request__get_packed_size
+                     (const Raftoral__ReadMembershipRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__read_membership_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__read_membership_request__pack
+                     (const Raftoral__ReadMembershipRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__read_membership_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__read_membership_request__pack_to_buffer
+                     (const Raftoral__ReadMembershipRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__read_membership_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ReadMembershipRequest *
+       raftoral__read_membership_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ReadMembershipRequest *)
+     protobuf_c_message_unpack (&raftoral__read_membership_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__read_membership_request__free_unpacked
+                     (Raftoral__ReadMembershipRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__read_membership_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__read_membership_response__init
+                     (Raftoral__ReadMembershipResponse         *message)
+{
+  static const Raftoral__ReadMembershipResponse init_value = RAFTORAL__READ_MEMBERSHIP_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__read_membership_response__get_packed_size
+                     (const Raftoral__ReadMembershipResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__read_membership_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__read_membership_response__pack
+                     (const Raftoral__ReadMembershipResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__read_membership_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__read_membership_response__pack_to_buffer
+                     (const Raftoral__ReadMembershipResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__read_membership_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ReadMembershipResponse *
+       raftoral__read_membership_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ReadMembershipResponse *)
+     protobuf_c_message_unpack (&raftoral__read_membership_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__read_membership_response__free_unpacked
+                     (Raftoral__ReadMembershipResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__read_membership_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__plan_backup_request__init
+                     (Raftoral__PlanBackupRequest         *message)
+{
+  static const Raftoral__PlanBackupRequest init_value = RAFTORAL__PLAN_BACKUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__plan_backup_request__get_packed_size
+                     (const Raftoral__PlanBackupRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__plan_backup_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__plan_backup_request__pack
+                     (const Raftoral__PlanBackupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__plan_backup_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__plan_backup_request__pack_to_buffer
+                     (const Raftoral__PlanBackupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__plan_backup_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__PlanBackupRequest *
+       raftoral__plan_backup_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__PlanBackupRequest *)
+     protobuf_c_message_unpack (&raftoral__plan_backup_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__plan_backup_request__free_unpacked
+                     (Raftoral__PlanBackupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__plan_backup_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__plan_backup_response__init
+                     (Raftoral__PlanBackupResponse         *message)
+{
+  static const Raftoral__PlanBackupResponse init_value = RAFTORAL__PLAN_BACKUP_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__plan_backup_response__get_packed_size
+                     (const Raftoral__PlanBackupResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__plan_backup_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__plan_backup_response__pack
+                     (const Raftoral__PlanBackupResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__plan_backup_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__plan_backup_response__pack_to_buffer
+                     (const Raftoral__PlanBackupResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__plan_backup_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__PlanBackupResponse *
+       raftoral__plan_backup_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__PlanBackupResponse *)
+     protobuf_c_message_unpack (&raftoral__plan_backup_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__plan_backup_response__free_unpacked
+                     (Raftoral__PlanBackupResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__plan_backup_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__begin_backup_response__init
                      (Raftoral__BeginBackupResponse         *message)
 {
@@ -14828,7 +15008,7 @@ const ProtobufCMessageDescriptor raftoral__transfer_leader_response__descriptor 
   (ProtobufCMessageInit) raftoral__transfer_leader_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__begin_backup_request__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__begin_backup_request__field_descriptors[3] =
 {
   {
     "accepts_head_last",
@@ -14842,14 +15022,40 @@ static const ProtobufCFieldDescriptor raftoral__begin_backup_request__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "group_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__BeginBackupRequest, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cut_milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__BeginBackupRequest, cut_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__begin_backup_request__field_indices_by_name[] = {
   0,   /* field[0] = accepts_head_last */
+  2,   /* field[2] = cut_milliseconds */
+  1,   /* field[1] = group_id */
 };
 static const ProtobufCIntRange raftoral__begin_backup_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__begin_backup_request__descriptor =
 {
@@ -14859,11 +15065,169 @@ const ProtobufCMessageDescriptor raftoral__begin_backup_request__descriptor =
   "Raftoral__BeginBackupRequest",
   "raftoral",
   sizeof(Raftoral__BeginBackupRequest),
-  1,
+  3,
   raftoral__begin_backup_request__field_descriptors,
   raftoral__begin_backup_request__field_indices_by_name,
   1,  raftoral__begin_backup_request__number_ranges,
   (ProtobufCMessageInit) raftoral__begin_backup_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__read_membership_request__field_descriptors NULL
+#define raftoral__read_membership_request__field_indices_by_name NULL
+#define raftoral__read_membership_request__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__read_membership_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ReadMembershipRequest",
+  "ReadMembershipRequest",
+  "Raftoral__ReadMembershipRequest",
+  "raftoral",
+  sizeof(Raftoral__ReadMembershipRequest),
+  0,
+  raftoral__read_membership_request__field_descriptors,
+  raftoral__read_membership_request__field_indices_by_name,
+  0,  raftoral__read_membership_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__read_membership_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__read_membership_response__field_descriptors[1] =
+{
+  {
+    "membership",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ReadMembershipResponse, membership),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__read_membership_response__field_indices_by_name[] = {
+  0,   /* field[0] = membership */
+};
+static const ProtobufCIntRange raftoral__read_membership_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__read_membership_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ReadMembershipResponse",
+  "ReadMembershipResponse",
+  "Raftoral__ReadMembershipResponse",
+  "raftoral",
+  sizeof(Raftoral__ReadMembershipResponse),
+  1,
+  raftoral__read_membership_response__field_descriptors,
+  raftoral__read_membership_response__field_indices_by_name,
+  1,  raftoral__read_membership_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__read_membership_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__plan_backup_request__field_descriptors[1] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanBackupRequest, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__plan_backup_request__field_indices_by_name[] = {
+  0,   /* field[0] = group_id */
+};
+static const ProtobufCIntRange raftoral__plan_backup_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__plan_backup_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.PlanBackupRequest",
+  "PlanBackupRequest",
+  "Raftoral__PlanBackupRequest",
+  "raftoral",
+  sizeof(Raftoral__PlanBackupRequest),
+  1,
+  raftoral__plan_backup_request__field_descriptors,
+  raftoral__plan_backup_request__field_indices_by_name,
+  1,  raftoral__plan_backup_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__plan_backup_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__plan_backup_response__field_descriptors[3] =
+{
+  {
+    "membership",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanBackupResponse, membership),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "milliseconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanBackupResponse, milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_leader",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanBackupResponse, is_leader),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__plan_backup_response__field_indices_by_name[] = {
+  2,   /* field[2] = is_leader */
+  0,   /* field[0] = membership */
+  1,   /* field[1] = milliseconds */
+};
+static const ProtobufCIntRange raftoral__plan_backup_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__plan_backup_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.PlanBackupResponse",
+  "PlanBackupResponse",
+  "Raftoral__PlanBackupResponse",
+  "raftoral",
+  sizeof(Raftoral__PlanBackupResponse),
+  3,
+  raftoral__plan_backup_response__field_descriptors,
+  raftoral__plan_backup_response__field_indices_by_name,
+  1,  raftoral__plan_backup_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__plan_backup_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__begin_backup_response__field_descriptors[7] =
@@ -15928,12 +16292,14 @@ void raftoral__variable_service__init (Raftoral__VariableService_Service *servic
                                      &raftoral__variable_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descriptors[12] =
+static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descriptors[14] =
 {
   { "Join", &raftoral__join_request__descriptor, &raftoral__join_response__descriptor },
   { "Status", &raftoral__cluster_status_request__descriptor, &raftoral__cluster_status_response__descriptor },
   { "Remove", &raftoral__remove_request__descriptor, &raftoral__remove_response__descriptor },
   { "TransferLeader", &raftoral__transfer_leader_request__descriptor, &raftoral__transfer_leader_response__descriptor },
+  { "ReadMembership", &raftoral__read_membership_request__descriptor, &raftoral__read_membership_response__descriptor },
+  { "PlanBackup", &raftoral__plan_backup_request__descriptor, &raftoral__plan_backup_response__descriptor },
   { "BeginBackup", &raftoral__begin_backup_request__descriptor, &raftoral__begin_backup_response__descriptor },
   { "GetBackupProgress", &raftoral__get_backup_progress_request__descriptor, &raftoral__get_backup_progress_response__descriptor },
   { "ReadBackup", &raftoral__read_backup_request__descriptor, &raftoral__read_backup_response__descriptor },
@@ -15944,18 +16310,20 @@ static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descrip
   { "StopCluster", &raftoral__stop_cluster_request__descriptor, &raftoral__stop_cluster_response__descriptor },
 };
 const unsigned raftoral__cluster_service__method_indices_by_name[] = {
-  4,        /* BeginBackup */
-  9,        /* BeginVerify */
-  7,        /* EndBackup */
-  5,        /* GetBackupProgress */
-  10,        /* GetChecksums */
+  6,        /* BeginBackup */
+  11,        /* BeginVerify */
+  9,        /* EndBackup */
+  7,        /* GetBackupProgress */
+  12,        /* GetChecksums */
   0,        /* Join */
-  6,        /* ReadBackup */
+  5,        /* PlanBackup */
+  8,        /* ReadBackup */
+  4,        /* ReadMembership */
   2,        /* Remove */
   1,        /* Status */
-  11,        /* StopCluster */
+  13,        /* StopCluster */
   3,        /* TransferLeader */
-  8         /* Upgrade */
+  10         /* Upgrade */
 };
 const ProtobufCServiceDescriptor raftoral__cluster_service__descriptor =
 {
@@ -15964,7 +16332,7 @@ const ProtobufCServiceDescriptor raftoral__cluster_service__descriptor =
   "ClusterService",
   "Raftoral__ClusterService",
   "raftoral",
-  12,
+  14,
   raftoral__cluster_service__method_descriptors,
   raftoral__cluster_service__method_indices_by_name
 };
@@ -16000,13 +16368,29 @@ void raftoral__cluster_service__transfer_leader(ProtobufCService *service,
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
   service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__cluster_service__read_membership(ProtobufCService *service,
+                                                const Raftoral__ReadMembershipRequest *input,
+                                                Raftoral__ReadMembershipResponse_Closure closure,
+                                                void *closure_data)
+{
+  assert(service->descriptor == &raftoral__cluster_service__descriptor);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__cluster_service__plan_backup(ProtobufCService *service,
+                                            const Raftoral__PlanBackupRequest *input,
+                                            Raftoral__PlanBackupResponse_Closure closure,
+                                            void *closure_data)
+{
+  assert(service->descriptor == &raftoral__cluster_service__descriptor);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__cluster_service__begin_backup(ProtobufCService *service,
                                              const Raftoral__BeginBackupRequest *input,
                                              Raftoral__BeginBackupResponse_Closure closure,
                                              void *closure_data)
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__get_backup_progress(ProtobufCService *service,
                                                     const Raftoral__GetBackupProgressRequest *input,
@@ -16014,7 +16398,7 @@ void raftoral__cluster_service__get_backup_progress(ProtobufCService *service,
                                                     void *closure_data)
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__read_backup(ProtobufCService *service,
                                             const Raftoral__ReadBackupRequest *input,
@@ -16022,7 +16406,7 @@ void raftoral__cluster_service__read_backup(ProtobufCService *service,
                                             void *closure_data)
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__end_backup(ProtobufCService *service,
                                            const Raftoral__EndBackupRequest *input,
@@ -16030,7 +16414,7 @@ void raftoral__cluster_service__end_backup(ProtobufCService *service,
                                            void *closure_data)
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__upgrade(ProtobufCService *service,
                                         const Raftoral__UpgradeRequest *input,
@@ -16038,7 +16422,7 @@ void raftoral__cluster_service__upgrade(ProtobufCService *service,
                                         void *closure_data)
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__begin_verify(ProtobufCService *service,
                                              const Raftoral__BeginVerifyRequest *input,
@@ -16046,7 +16430,7 @@ void raftoral__cluster_service__begin_verify(ProtobufCService *service,
                                              void *closure_data)
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__get_checksums(ProtobufCService *service,
                                               const Raftoral__GetChecksumsRequest *input,
@@ -16054,7 +16438,7 @@ void raftoral__cluster_service__get_checksums(ProtobufCService *service,
                                               void *closure_data)
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__stop_cluster(ProtobufCService *service,
                                              const Raftoral__StopClusterRequest *input,
@@ -16062,7 +16446,7 @@ void raftoral__cluster_service__stop_cluster(ProtobufCService *service,
                                              void *closure_data)
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
                                       Raftoral__ClusterService_ServiceDestroy destroy)

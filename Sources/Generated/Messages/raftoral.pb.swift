@@ -5363,9 +5363,15 @@ extension TransferLeaderResponse: ProtobufMessage {
 public struct BeginBackupRequest: WireMessage {
     /// The caller can write the beginning of the file last, which saves the node a pass over its store.
     public var acceptsHeadLast: Bool
+    /// The node's group; 0: the whole cluster, which fails with FAILED_PRECONDITION if the node lacks a part.
+    public var groupID: GroupID
+    /// The backup ends before the first later entry; ABORTED if the node has passed that. 0: at once.
+    public var cutMilliseconds: Int64
 
-    public init(acceptsHeadLast: Bool = false) {
+    public init(acceptsHeadLast: Bool = false, groupID: GroupID = 0, cutMilliseconds: Int64 = 0) {
         self.acceptsHeadLast = acceptsHeadLast
+        self.groupID = groupID
+        self.cutMilliseconds = cutMilliseconds
     }
 }
 
@@ -5384,12 +5390,155 @@ extension BeginBackupRequest: ProtobufMessage {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            acceptsHeadLast: raw.pointee.accepts_head_last != 0)
+            acceptsHeadLast: raw.pointee.accepts_head_last != 0,
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.BeginBackupRequest.group_id"),
+            cutMilliseconds: raw.pointee.cut_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.cutMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.cutMilliseconds)) }
+        if self.groupID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
         if self.acceptsHeadLast { writer.varint(1, self.acceptsHeadLast ? 1 : 0) }
+    }
+}
+
+/// Asks for the state of group 0.
+public struct ReadMembershipRequest: WireMessage {
+    public init() {
+    }
+}
+
+extension ReadMembershipRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__ReadMembershipRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__read_membership_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ReadMembershipRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__read_membership_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+    }
+}
+
+/// Has all changes that were acknowledged before the call.
+public struct ReadMembershipResponse: WireMessage {
+    /// An encoded raftoral.state.DirectoryState.
+    public var membership: [UInt8]
+
+    public init(membership: [UInt8] = []) {
+        self.membership = membership
+    }
+}
+
+extension ReadMembershipResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__ReadMembershipResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__read_membership_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ReadMembershipResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__read_membership_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            membership: FieldReader.bytes(raw.pointee.membership))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.membership.isEmpty { writer.bytes(1, self.membership) }
+    }
+}
+
+/// Asks a node about the cluster, and about its own group.
+public struct PlanBackupRequest: WireMessage {
+    /// The call fails unless the node can make a backup of this group now; 0: only the membership is wanted.
+    public var groupID: GroupID
+
+    public init(groupID: GroupID = 0) {
+        self.groupID = groupID
+    }
+}
+
+extension PlanBackupRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__PlanBackupRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__plan_backup_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.PlanBackupRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__plan_backup_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.PlanBackupRequest.group_id"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+    }
+}
+
+/// Has all changes that were acknowledged before the call.
+public struct PlanBackupResponse: WireMessage {
+    /// An encoded raftoral.state.DirectoryState.
+    public var membership: [UInt8]
+    /// The group's time. No acknowledged entry is later.
+    public var milliseconds: Int64
+    public var isLeader: Bool
+
+    public init(membership: [UInt8] = [], milliseconds: Int64 = 0, isLeader: Bool = false) {
+        self.membership = membership
+        self.milliseconds = milliseconds
+        self.isLeader = isLeader
+    }
+}
+
+extension PlanBackupResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__PlanBackupResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__plan_backup_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.PlanBackupResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__plan_backup_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            membership: FieldReader.bytes(raw.pointee.membership),
+            milliseconds: raw.pointee.milliseconds,
+            isLeader: raw.pointee.is_leader != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.isLeader { writer.varint(3, self.isLeader ? 1 : 0) }
+        if self.milliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.milliseconds)) }
+        if !self.membership.isEmpty { writer.bytes(1, self.membership) }
     }
 }
 
@@ -5400,7 +5549,7 @@ public struct BeginBackupResponse: WireMessage {
     public var byteCount: UInt64
     /// CRC-32C of the whole file.
     public var checksum: UInt32
-    /// Of group 1: everything up to here is in it.
+    /// Of the node's group: everything up to here is in it.
     public var appliedIndex: LogIndex
     /// Who made it.
     public var nodeID: NodeID
@@ -5900,6 +6049,8 @@ public enum ClusterServicePath {
     public static let status = "/raftoral.ClusterService/Status"
     public static let remove = "/raftoral.ClusterService/Remove"
     public static let transferLeader = "/raftoral.ClusterService/TransferLeader"
+    public static let readMembership = "/raftoral.ClusterService/ReadMembership"
+    public static let planBackup = "/raftoral.ClusterService/PlanBackup"
     public static let beginBackup = "/raftoral.ClusterService/BeginBackup"
     public static let getBackupProgress = "/raftoral.ClusterService/GetBackupProgress"
     public static let readBackup = "/raftoral.ClusterService/ReadBackup"
@@ -5928,6 +6079,16 @@ extension RemoveRequest: MethodRequest {
 extension TransferLeaderRequest: MethodRequest {
     package typealias Answer = TransferLeaderResponse
     package static var methodPath: String { ClusterServicePath.transferLeader }
+}
+
+extension ReadMembershipRequest: MethodRequest {
+    package typealias Answer = ReadMembershipResponse
+    package static var methodPath: String { ClusterServicePath.readMembership }
+}
+
+extension PlanBackupRequest: MethodRequest {
+    package typealias Answer = PlanBackupResponse
+    package static var methodPath: String { ClusterServicePath.planBackup }
 }
 
 extension BeginBackupRequest: MethodRequest {

@@ -136,6 +136,10 @@ typedef struct Raftoral__RemoveResponse Raftoral__RemoveResponse;
 typedef struct Raftoral__TransferLeaderRequest Raftoral__TransferLeaderRequest;
 typedef struct Raftoral__TransferLeaderResponse Raftoral__TransferLeaderResponse;
 typedef struct Raftoral__BeginBackupRequest Raftoral__BeginBackupRequest;
+typedef struct Raftoral__ReadMembershipRequest Raftoral__ReadMembershipRequest;
+typedef struct Raftoral__ReadMembershipResponse Raftoral__ReadMembershipResponse;
+typedef struct Raftoral__PlanBackupRequest Raftoral__PlanBackupRequest;
+typedef struct Raftoral__PlanBackupResponse Raftoral__PlanBackupResponse;
 typedef struct Raftoral__BeginBackupResponse Raftoral__BeginBackupResponse;
 typedef struct Raftoral__GetBackupProgressRequest Raftoral__GetBackupProgressRequest;
 typedef struct Raftoral__GetBackupProgressResponse Raftoral__GetBackupProgressResponse;
@@ -2877,10 +2881,83 @@ struct  Raftoral__BeginBackupRequest
    * the caller can write the beginning of the file last, which saves the node a pass over its store
    */
   protobuf_c_boolean accepts_head_last;
+  /*
+   * the node's group; 0: the whole cluster, which fails with FAILED_PRECONDITION if the node lacks a part
+   */
+  uint64_t group_id;
+  /*
+   * the backup ends before the first later entry; ABORTED if the node has passed that. 0: at once
+   */
+  int64_t cut_milliseconds;
 };
 #define RAFTORAL__BEGIN_BACKUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__begin_backup_request__descriptor) \
+    , 0, 0, 0 }
+
+
+/*
+ * Asks for the state of group 0.
+ */
+struct  Raftoral__ReadMembershipRequest
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__READ_MEMBERSHIP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__read_membership_request__descriptor) \
+     }
+
+
+/*
+ * Has all changes that were acknowledged before the call.
+ */
+struct  Raftoral__ReadMembershipResponse
+{
+  ProtobufCMessage base;
+  /*
+   * an encoded raftoral.state.DirectoryState
+   */
+  ProtobufCBinaryData membership;
+};
+#define RAFTORAL__READ_MEMBERSHIP_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__read_membership_response__descriptor) \
+    , {0,NULL} }
+
+
+/*
+ * Asks a node about the cluster, and about its own group.
+ */
+struct  Raftoral__PlanBackupRequest
+{
+  ProtobufCMessage base;
+  /*
+   * the call fails unless the node can make a backup of this group now; 0: only the membership is wanted
+   */
+  uint64_t group_id;
+};
+#define RAFTORAL__PLAN_BACKUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__plan_backup_request__descriptor) \
     , 0 }
+
+
+/*
+ * Has all changes that were acknowledged before the call.
+ */
+struct  Raftoral__PlanBackupResponse
+{
+  ProtobufCMessage base;
+  /*
+   * an encoded raftoral.state.DirectoryState
+   */
+  ProtobufCBinaryData membership;
+  /*
+   * the group's time. No acknowledged entry is later
+   */
+  int64_t milliseconds;
+  protobuf_c_boolean is_leader;
+};
+#define RAFTORAL__PLAN_BACKUP_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__plan_backup_response__descriptor) \
+    , {0,NULL}, 0, 0 }
 
 
 /*
@@ -2899,7 +2976,7 @@ struct  Raftoral__BeginBackupResponse
    */
   uint32_t checksum;
   /*
-   * of group 1: everything up to here is in it
+   * of the node's group: everything up to here is in it
    */
   uint64_t applied_index;
   /*
@@ -5197,6 +5274,82 @@ Raftoral__BeginBackupRequest *
 void   raftoral__begin_backup_request__free_unpacked
                      (Raftoral__BeginBackupRequest *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__ReadMembershipRequest methods */
+void   raftoral__read_membership_request__init
+                     (Raftoral__ReadMembershipRequest         *message);
+size_t raftoral__read_membership_request__get_packed_size
+                     (const Raftoral__ReadMembershipRequest   *message);
+size_t raftoral__read_membership_request__pack
+                     (const Raftoral__ReadMembershipRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__read_membership_request__pack_to_buffer
+                     (const Raftoral__ReadMembershipRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ReadMembershipRequest *
+       raftoral__read_membership_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__read_membership_request__free_unpacked
+                     (Raftoral__ReadMembershipRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__ReadMembershipResponse methods */
+void   raftoral__read_membership_response__init
+                     (Raftoral__ReadMembershipResponse         *message);
+size_t raftoral__read_membership_response__get_packed_size
+                     (const Raftoral__ReadMembershipResponse   *message);
+size_t raftoral__read_membership_response__pack
+                     (const Raftoral__ReadMembershipResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__read_membership_response__pack_to_buffer
+                     (const Raftoral__ReadMembershipResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ReadMembershipResponse *
+       raftoral__read_membership_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__read_membership_response__free_unpacked
+                     (Raftoral__ReadMembershipResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__PlanBackupRequest methods */
+void   raftoral__plan_backup_request__init
+                     (Raftoral__PlanBackupRequest         *message);
+size_t raftoral__plan_backup_request__get_packed_size
+                     (const Raftoral__PlanBackupRequest   *message);
+size_t raftoral__plan_backup_request__pack
+                     (const Raftoral__PlanBackupRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__plan_backup_request__pack_to_buffer
+                     (const Raftoral__PlanBackupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__PlanBackupRequest *
+       raftoral__plan_backup_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__plan_backup_request__free_unpacked
+                     (Raftoral__PlanBackupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__PlanBackupResponse methods */
+void   raftoral__plan_backup_response__init
+                     (Raftoral__PlanBackupResponse         *message);
+size_t raftoral__plan_backup_response__get_packed_size
+                     (const Raftoral__PlanBackupResponse   *message);
+size_t raftoral__plan_backup_response__pack
+                     (const Raftoral__PlanBackupResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__plan_backup_response__pack_to_buffer
+                     (const Raftoral__PlanBackupResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__PlanBackupResponse *
+       raftoral__plan_backup_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__plan_backup_response__free_unpacked
+                     (Raftoral__PlanBackupResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__BeginBackupResponse methods */
 void   raftoral__begin_backup_response__init
                      (Raftoral__BeginBackupResponse         *message);
@@ -5695,6 +5848,18 @@ typedef void (*Raftoral__TransferLeaderResponse_Closure)
 typedef void (*Raftoral__BeginBackupRequest_Closure)
                  (const Raftoral__BeginBackupRequest *message,
                   void *closure_data);
+typedef void (*Raftoral__ReadMembershipRequest_Closure)
+                 (const Raftoral__ReadMembershipRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__ReadMembershipResponse_Closure)
+                 (const Raftoral__ReadMembershipResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__PlanBackupRequest_Closure)
+                 (const Raftoral__PlanBackupRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__PlanBackupResponse_Closure)
+                 (const Raftoral__PlanBackupResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__BeginBackupResponse_Closure)
                  (const Raftoral__BeginBackupResponse *message,
                   void *closure_data);
@@ -6081,6 +6246,14 @@ struct Raftoral__ClusterService_Service
                           const Raftoral__TransferLeaderRequest *input,
                           Raftoral__TransferLeaderResponse_Closure closure,
                           void *closure_data);
+  void (*read_membership)(Raftoral__ClusterService_Service *service,
+                          const Raftoral__ReadMembershipRequest *input,
+                          Raftoral__ReadMembershipResponse_Closure closure,
+                          void *closure_data);
+  void (*plan_backup)(Raftoral__ClusterService_Service *service,
+                      const Raftoral__PlanBackupRequest *input,
+                      Raftoral__PlanBackupResponse_Closure closure,
+                      void *closure_data);
   void (*begin_backup)(Raftoral__ClusterService_Service *service,
                        const Raftoral__BeginBackupRequest *input,
                        Raftoral__BeginBackupResponse_Closure closure,
@@ -6125,6 +6298,8 @@ void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
       function_prefix__ ## status,\
       function_prefix__ ## remove,\
       function_prefix__ ## transfer_leader,\
+      function_prefix__ ## read_membership,\
+      function_prefix__ ## plan_backup,\
       function_prefix__ ## begin_backup,\
       function_prefix__ ## get_backup_progress,\
       function_prefix__ ## read_backup,\
@@ -6149,6 +6324,14 @@ void raftoral__cluster_service__transfer_leader(ProtobufCService *service,
                                                 const Raftoral__TransferLeaderRequest *input,
                                                 Raftoral__TransferLeaderResponse_Closure closure,
                                                 void *closure_data);
+void raftoral__cluster_service__read_membership(ProtobufCService *service,
+                                                const Raftoral__ReadMembershipRequest *input,
+                                                Raftoral__ReadMembershipResponse_Closure closure,
+                                                void *closure_data);
+void raftoral__cluster_service__plan_backup(ProtobufCService *service,
+                                            const Raftoral__PlanBackupRequest *input,
+                                            Raftoral__PlanBackupResponse_Closure closure,
+                                            void *closure_data);
 void raftoral__cluster_service__begin_backup(ProtobufCService *service,
                                              const Raftoral__BeginBackupRequest *input,
                                              Raftoral__BeginBackupResponse_Closure closure,
@@ -6314,6 +6497,10 @@ extern const ProtobufCMessageDescriptor raftoral__remove_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__transfer_leader_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__transfer_leader_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__begin_backup_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__read_membership_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__read_membership_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__plan_backup_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__plan_backup_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__begin_backup_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_backup_progress_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_backup_progress_response__descriptor;

@@ -282,7 +282,7 @@ public final class Cluster {
         var messages = mailbox.inbox.take()
         defer { mailbox.inbox.release(&messages) }
         for (group, message) in messages {
-            guard let group = groups[group] else { continue }
+            guard let group = groups[group], !group.isAbandoned else { continue }
             guard hasCapacity(for: message, in: group) else {
                 if message.kind == .propose, group.damage == nil { stepIntoReserve(message.onlyFenceEntries, group) }
                 continue

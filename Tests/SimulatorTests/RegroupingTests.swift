@@ -131,6 +131,16 @@ final class RegroupingTests: ClusterOfGroups {
         waitUntilSpare(after: plan)
     }
 
+    func testANodeOfAnAbortedPlanCanBecomeAMemberOfTheSource() throws {
+        try prepare()
+        let plan = try plan()
+        try call(AbortSplitRequest(groupID: plan))
+        waitUntilSpare(after: plan)
+        try call(AssignNodeRequest(nodeID: founders[0], groupID: 1))
+        waitUntil("it serves the source") { machines[3].node?.cluster.servesOwnGroup == true }
+        try checkOwner(1)
+    }
+
     func testTheNextLeaderOfTheSourceEndsTheSplit() throws {
         try prepare()
         let plan = try plan()

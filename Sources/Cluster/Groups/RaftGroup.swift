@@ -69,6 +69,8 @@ final class RaftGroup {
     var mark: VerifyMark?
     /// The split of this group whose new group this node is to found. It applies nothing after that.
     var ownPlan: GroupID?
+    /// That split is aborted. The replica is about to be deleted, so it takes no message.
+    var isAbandoned = false
     /// Makes the snapshot that a follower is sent; nil as long as there is none.
     var onSnapshotWanted: (RaftGroup) -> Snapshot? = { _ in nil }
     /// Whether a member that has everything up to an index needs no snapshot, though the log here begins later.

@@ -48,14 +48,19 @@ final class ReplicaKeeper {
     /// Call it whenever the membership may have changed, before the other group applies anything.
     func followMembership() {
         let splits = state.groups.filter { $0.sourceGroupID == group.id }
-        let plan = splits.last { $0.founders.contains(node.id) }
-        group.ownPlan = plan?.groupID
+        let isMember = state.group(ofNode: node.id) == group.id && (group.ownPlan == nil || isMembershipStored)
+        let plan = isMember ? nil : splits.last(where: { $0.founders.contains(node.id) })
+        (group.ownPlan, group.isAbandoned) = (plan?.groupID, plan?.phase == .aborted)
         local.newestCommittedPlan = splits.last(where: \.exists)?.groupID
         // The first node of a recovered group leads at once, before it knows of the splits that its state may have missed.
         let isUninformed = group.configuration.voters == [node.id] && state.highestNodeID < node.id
         local.isGuest =
             isUninformed || group.id == .spare || plan != nil || state.record(of: group.id)?.phase == .aborted
     }
+
+    /// A learner of an aborted plan may be assigned to the source before it has deleted its copy. It keeps the copy, but acknowledges
+    /// nothing as a member while a restart could still find it spare, and delete the copy after all.
+    private var isMembershipStored: Bool { stores[.membership]?.writtenIndex == membershipGroup.appliedIndex }
 
     /// Nil: the node keeps its replica for now.
     var next: NextReplica? {
@@ -110,6 +115,9 @@ final class ReplicaKeeper {
 
     /// A learner of a split does beforehand what would lengthen the pause.
     func reconcile(now: Nanoseconds) {
+        if group.isAbandoned, stores[.membership]?.isAwaited == false {
+            stores.whenCurrent(.membership) { [weak self] _ in self?.followMembership() }
+        }
         guard let plan = group.ownPlan.flatMap({ state.record(of: $0) }), plan.phase == .planned else { return }
         storeApplied()
         guard membershipGroup.isLeader,

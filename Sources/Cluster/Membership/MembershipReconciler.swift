@@ -33,8 +33,12 @@ final class MembershipReconciler {
 
     private var membership: MembershipMachine { peers.membership }
 
-    /// The former replicas of a refounded group may still elect a leader, which must leave the new members alone.
-    private var currentGroups: [RaftGroup] { membership.isExpelled(node.id) ? [group.raft] : groups }
+    /// Without the replicas of a split that is not committed. Also without a former replica of a refounded group: those may still
+    /// elect a leader, which must leave the new members alone.
+    private var currentGroups: [RaftGroup] {
+        if membership.isExpelled(node.id) { return [group.raft] }
+        return groups.filter { $0.ownPlan == nil && membership.state.record(of: $0.id)?.exists != false }
+    }
 
     /// A cluster of one group has zones only if a member names one.
     private var spreadsVoters: Bool {

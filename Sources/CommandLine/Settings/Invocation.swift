@@ -171,6 +171,9 @@ struct Invocation {
 
     /// Workers and build scripts have variables such as `RAFTORAL_TASK_QUEUE`, which must not change a schedule or a run.
     private func takes(_ setting: Setting, _ command: CommandDescription) -> Bool {
+        // Nothing can be moved back, so neither a shell's namespace nor a node's group decides where a namespace goes.
+        if given.first == "group", ["namespace", "nodes"].contains(setting.name) { return false }
+        if given.first == "namespace", setting.name.hasPrefix("group") { return false }
         let isConnection = Self.connectionFlags.contains(setting.name) || setting.name.hasPrefix("tls")
         if isConnection || command.scope != .client { return true }
         if Self.editingCommands.contains(where: { given.starts(with: $0) }) || isGiven("like", command) { return false }

@@ -72,6 +72,14 @@ def stripped(program: Program) -> bytes:
         return Path(name, "raftoral").read_bytes()
 
 
+def instance_unit() -> str:
+    """`raftoral@NAME` runs a further node on the machine, with its own settings and directories."""
+    unit = (ROOT / "deploy/raftoral.service").read_text()
+    return unit.replace(f"/{CONFIGURATION}", "/etc/raftoral/%i.conf").replace("Directory=raftoral", "Directory=raftoral-%i").replace(
+        "/etc/default/raftoral", "/etc/default/raftoral-%i"
+    )
+
+
 def contents(program: Program, version: str) -> dict[str, bytes]:
     """By path. Those that end in .gz are not compressed yet."""
     date = formatdate(program.time).replace("-0000", "+0000")
@@ -82,6 +90,7 @@ def contents(program: Program, version: str) -> dict[str, bytes]:
         f"{DOC}/third-party-licenses.gz": program.licenses,
         f"{DOC}/NEWS.gz": (ROOT / "CHANGELOG.md").read_text(),
         f"{DOC}/changelog.gz": f"raftoral ({version}) stable; urgency=medium\n\n  * See NEWS.gz.\n\n -- {maintainer()}  {date}\n",
+        "lib/systemd/system/raftoral@.service": instance_unit(),
         "DEBIAN/conffiles": f"/{CONFIGURATION}\n",
     }
     copies = {path: ROOT / source for path, source in COPIES.items()}

@@ -100,8 +100,19 @@ groups:
         annotations:
           summary: "No node has sent a backup for 2 days"
           runbook: docs/operating/monitoring.md#raftoralbackupold
+      - alert: RaftoralGroupLarge
+        expr: max by (job, group) (raftoral_store_bytes) > 200 * 2^30
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "group {{ $labels.group }} stores {{ $value | humanize1024 }}B: split it"
+          runbook: docs/operating/monitoring.md#raftoralgrouplarge
       - alert: RaftoralArchiveOld
-        expr: min by (job) (raftoral_archive_age_seconds unless on (job, instance) raftoral_cluster_stopped == 1) > 30
+        expr: |
+          min by (job, group) (
+            raftoral_archive_age_seconds + on (job, instance) group_left (group) 0 * raftoral_store_bytes
+            unless on (job, instance) raftoral_cluster_stopped == 1
+          ) > 30
         for: 1m
         labels: {severity: critical}
         annotations:

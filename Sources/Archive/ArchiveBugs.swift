@@ -16,4 +16,6 @@ package struct ArchiveBugs: OptionSet, Sendable {
     package static let sealsWithoutMembers = ArchiveBugs(rawValue: 1 << 4)
     /// `NO_ARCHIVED_BOUND`: a standby does not wait for the bound that the archive states.
     package static let ignoresArchivedBound = ArchiveBugs(rawValue: 1 << 5)
+    /// The model has one group. With this, the chain of a further one begins although its parent has not announced it.
+    package static let beginsUnannounced = ArchiveBugs(rawValue: 1 << 6)
 }

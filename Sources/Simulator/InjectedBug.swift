@@ -74,7 +74,7 @@ public struct InjectedBug: Sendable {
         .addNode: 4, .removeNode: 4, .kill: 2, .isolate: 2, .transferLeader: 2, .powerLoss: 1,
     ]
 
-    public static let all = ofNodes + ofCommands + ofOperations + ofFailovers + ofFounding + ofGroups
+    public static let all = ofNodes + ofCommands + ofOperations + ofFailovers + ofFounding + ofGroups + ofGroupFailovers
 
     private static let ofNodes: [InjectedBug] = [
         // The core.

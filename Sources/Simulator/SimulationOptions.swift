@@ -85,7 +85,7 @@ public struct SimulationOptions: Sendable {
         var random = SimulatedWorld(seed: seed).random("use of the archive")
         switch random.draw(0...3) {
         case 0: usesArchive = true
-        case 1: laterFailover = .random
+        case 1: laterFailover = random.chance(perMille: 200) ? .randomGroups : .random
         default: break
         }
     }

@@ -154,8 +154,15 @@ struct SimulatorCommand: ParsableCommand {
             options.usesArchive = archive
         } else if !speed, !calm, !options.usesGroups, !groupStories {
             options.drawArchive()
+        } else if options.usesGroups, !speed, !calm, !groupStories {
+            options.usesArchive = seed % 5 == 0
         }
-        if onlyFailovers { options.onlyFailover = .random }
+        if onlyFailovers {
+            let stories: [FailoverStory] =
+                groupStories
+                ? [.plannedGroups, .cutOffGroups, .unseenSplit] : [options.usesGroups ? .randomGroups : .random]
+            options.onlyFailover = stories[Int(seed % UInt64(stories.count))]
+        }
         if equalNodes { options.onlyFounding = FoundingStory(seed: seed) }
         if groupStories { options.play(GroupStory.allCases[Int(seed % UInt64(GroupStory.allCases.count))]) }
         if speed { makeSteady(&options) }

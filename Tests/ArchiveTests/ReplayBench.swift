@@ -13,6 +13,7 @@ final class ListMachine: ReplayedMachine {
     var indexes: [UInt8] = []
     let (newestMilliseconds, recognisedProposalCount, wantsStoring) = (Int64(0), UInt64(0), false)
     let proposers: [NodeID] = [9]
+    let split: SplitState? = SplitState(plan: 2, index: 4, founders: [5], phase: .frozen)
     let highestGroup = GroupID.firstWorkflows
 
     func apply(_: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal _: AnyObject?) -> Bool {
@@ -46,6 +47,7 @@ final class ReplayBench: ObjectStore {
     /// Runs before each list, and may replace its answer.
     var willList: (_ prefix: String, _ countMax: Int) -> [String]? = { _, _ in nil }
     var clusterID = "old"
+    var group = GroupID.firstWorkflows
     var end = ObjectHeader(.entries)
 
     private init(_ loop: EventLoop) {
@@ -64,7 +66,9 @@ final class ReplayBench: ObjectStore {
         loop.close()
     }
 
-    var chain: ArchiveChain { ArchiveChain(self, clusterID: clusterID, keys: .plain, work: environment.work) }
+    var chain: ArchiveChain {
+        ArchiveChain(self, clusterID: clusterID, group: group, keys: .plain, work: environment.work)
+    }
 
     func replayer(in directory: String = "/state") -> Replayer {
         Replayer(chain: chain, directory: directory, machines: machines, environment: environment, limits: limits)
@@ -102,7 +106,8 @@ final class ReplayBench: ObjectStore {
     func image(at index: UInt64, state: [UInt8]? = nil) async throws -> ObjectHeader {
         var manifest = LogObject(end.next(.manifest), entries: entries(upTo: index)).header
         let disk = MemoryDisk()
-        let store = try StateStore(1, directory: "/image", schema: machines.schema, disk: disk, work: environment.work)
+        let store = try StateStore(
+            group, directory: "/image", schema: machines.schema, disk: disk, work: environment.work)
         let metadata = SnapshotMetadata(index: LogIndex(index), term: 1, confState: ConfState(voters: [2]))
         var batch = StateBatch(head: StateHead(metadata: metadata, digest: manifest.digestAfter))
         batch.blob = state ?? Array(1...UInt8(index))

@@ -6,15 +6,17 @@ import XCTest
 @testable import RaftoralArchive
 
 extension ReplayBench {
-    func standby() throws -> Standby {
+    func standby(of group: GroupID = 1) throws -> Standby {
         try Standby(
-            directory: "/standby", address: HostPort(host: "127.0.0.1", port: 1), clusterID: nil, store: self,
+            directory: group == 1 ? "/standby" : "/standby\(group)",
+            address: HostPort(host: "127.0.0.1", port: UInt16(group.rawValue)), clusterID: nil, group: group,
+            store: self,
             keys: .plain, machines: machines, environment: environment, limits: limits)
     }
 
     /// Runs a standby until it has caught up or failed.
-    fileprivate func follow() async throws -> StandbyReport {
-        let standby = try standby()
+    func follow(_ group: GroupID = 1) async throws -> StandbyReport {
+        let standby = try standby(of: group)
         standby.onEvent = { [unowned standby] event in
             switch event {
             case .caughtUp, .failed: standby.stop()

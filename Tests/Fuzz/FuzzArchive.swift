@@ -21,6 +21,7 @@ enum FuzzArchive {
         _ = names.image(in: names.imageFolder + String(decoding: input, as: UTF8.self))
         _ = ObjectNames.index(in: String(decoding: input, as: UTF8.self), under: "")
         _ = try? LogObject(object.header, body: Array(input))
+        _ = try? Cut(ObjectHeader(.cut), body: Array(input))
         guard input.count >= 3 else { return }
         let (codec, sample) = samples[Int(input[0] & 1)]
         var bytes = Array(sample.prefix(Int(input[1])))

@@ -48,18 +48,4 @@ extension MembershipState {
             }
         }
     }
-
-    /// Decides all plans for a cluster that continues with these groups. A group that is frozen then ends its split accordingly.
-    func continuing(with present: [GroupID]) -> MembershipState {
-        var next = self
-        for place in groups.indices {
-            let isPresent = present.contains(groups[place].groupID)
-            if !isPresent, groups[place].phase != .aborted {
-                next.groups[place].abortReason = "the cluster continues from an earlier time"
-            }
-            next.groups[place].phase = isPresent ? .serving : .aborted
-            (next.groups[place].isSettled, next.groups[place].origin) = (true, "")
-        }
-        return next
-    }
 }

@@ -1,4 +1,6 @@
 import RaftoralBase
+import RaftoralCluster
+import RaftoralClusterClient
 import RaftoralMessages
 
 /// The chains of all groups of one cluster, and the times that they can restore together.
@@ -150,6 +152,12 @@ package final class GroupChains {
             positions.append(try await part.chain.position(at: milliseconds))
         }
         return try await cut(of: positions)
+    }
+
+    /// The state from which a successor has continued, with the members of this cluster; nil if there is none.
+    package func promotedCut() async throws(ArchiveError) -> Cut? {
+        guard let stored = try await first.storedCut() else { return nil }
+        return try await cut(of: stored.positions)
     }
 
     private func cut(of positions: [Cut.Position]) async throws(ArchiveError) -> Cut {

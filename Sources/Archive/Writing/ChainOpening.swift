@@ -12,6 +12,7 @@ enum ChainOpening {
 
     /// - Parameter splitIndex: of the `split` that has made the group, if its state still has that.
     static func of(_ group: GroupID, parent: ArchiveChain, splitIndex: LogIndex?) async throws(ArchiveError) -> Self {
+        if parent.bugs.contains(.beginsUnannounced) { return .needsImage }
         guard let end = try await parent.end(reaching: splitIndex ?? 0) else { return .awaitsParent }
         if end.kind == .seal { return .sealed(end) }
         guard end.branches.contains(where: { $0.group == group }) else { return .awaitsParent }

@@ -9,6 +9,8 @@ final class ArchiveProgress {
 
     /// The entry at which the work ends, if that is known.
     var lastIndex: LogIndex?
+    /// The one of several groups that the work has come to.
+    var group: GroupID?
     private let clock: any Clock
     private var shownAt: Nanoseconds
     private var programs: Set<String> = []
@@ -18,7 +20,7 @@ final class ArchiveProgress {
     func show(_ line: @autoclosure () -> String) {
         guard clock.now >= shownAt + Self.archiveProgressInterval else { return }
         shownAt = clock.now
-        Console.error(line().escapingControls())
+        Console.error((group.map { "group \($0): " } ?? "") + line().escapingControls())
     }
 
     func reach(_ point: ArchivePoint) {

@@ -1,7 +1,10 @@
 import RaftoralArchive
 import RaftoralBase
 import RaftoralCluster
+import RaftoralClusterClient
+import RaftoralMessages
 import RaftoralNode
+import RaftoralStorage
 import RaftoralStorageTesting
 
 /// Runs one command of `raftoral archive` on a copy of the bucket. It has a world of its own, so that nothing is pruned meanwhile,
@@ -13,10 +16,11 @@ struct ArchiveReader {
     private let loop: SimulatedLoop
     private let chain: ArchiveChain
 
-    init(_ archive: SimulatedArchive, _ clusterID: String) {
+    init(_ archive: SimulatedArchive, _ clusterID: String, _ group: GroupID = .firstWorkflows) {
         loop = SimulatedLoop(world: world, host: "reader")
         let store = SimulatedBucket.Client(SimulatedBucket(world, objects: archive.bucket.objects), on: loop)
-        chain = ArchiveChain(store, clusterID: clusterID, keys: archive.keys, work: loop, bugs: archive.bugs)
+        chain = ArchiveChain(
+            store, clusterID: clusterID, group: group, keys: archive.keys, work: loop, bugs: archive.bugs)
     }
 
     /// Extracts a backup and restores it. Describes how the result differs from the expected state.
@@ -37,6 +41,28 @@ struct ArchiveReader {
             let restored = try OfflineStore(on: disk, limits: limits)
             if let distortion { try restored.execute(distortion) }
             return try expected.difference(from: restored, formerFence: fence)
+        }
+    }
+
+    /// As `difference`, by the steps of a standby, because one of several groups cannot be restored alone.
+    func differenceOfGroup(from expected: ExpectedState, _ limits: Limits) -> String? {
+        problem {
+            let (disk, machines, network) = (FaultDisk(), Node.machines(limits: limits), SimulatedNetwork(world: world))
+            let environment = loop.environment(network: network.interface(of: loop), disk: disk, randomSeed: 1)
+            let data = try DataDirectory.open(SimulatedMember.dataDirectory, disk: disk)
+            let replayer = Replayer(
+                chain: chain, directory: data.statePath, machines: machines, environment: environment, limits: limits)
+            _ = try await replayer.advance(to: .index(expected.index))
+            try await replayer.flush()
+            await replayer.close()
+            var member = MembershipRecord(nodeID: 1, address: "\(loop.host):7000")
+            member.group = chain.group
+            _ = try Succession.convert(
+                data, at: expected.index, into: member, of: MembershipState(clusterID: "copy", members: [member]),
+                machines: machines, environment: environment, limits: limits)
+            data.close()
+            return try expected.difference(
+                from: OfflineStore(on: disk, limits: limits), formerFence: replayer.machine?.fence)
         }
     }
 

@@ -1,7 +1,7 @@
 import RaftoralArchive
 import RaftoralBase
 
-/// Sees every change of one cluster's folder in the bucket, and so knows the true chain: the log objects that were not below the
+/// Sees every change of one group's folder in the bucket, and so knows the true chain: the log objects that were not below the
 /// floor when they were created.
 final class ChainChecker {
     static let chainRule = "the archive is one chain that ends at its seal"
@@ -9,6 +9,8 @@ final class ChainChecker {
     static let imageRule = "the archive can be restored at every moment"
 
     let names: ObjectNames
+    /// The chain that the first link continues after a split.
+    var source: ChainChecker?
     /// The pruned links stay here.
     private(set) var links: [ObjectHeader] = []
     private(set) var floor: LogIndex = 1
@@ -19,8 +21,8 @@ final class ChainChecker {
     private let codec = ObjectCodec(keys: .plain, location: "bucket")
     private let checker: InvariantChecker
 
-    init(_ clusterID: String, _ checker: InvariantChecker) {
-        (names, self.checker) = (ObjectNames(clusterID: clusterID, group: .firstWorkflows), checker)
+    init(_ clusterID: String, _ group: GroupID, _ checker: InvariantChecker) {
+        (names, self.checker) = (ObjectNames(clusterID: clusterID, group: group), checker)
     }
 
     var lastIndex: LogIndex { links.last?.last ?? 0 }
@@ -31,6 +33,11 @@ final class ChainChecker {
     /// Whether the index is archived, and neither in a gap nor before the oldest image that pruning keeps.
     func canRestore(_ index: LogIndex) -> Bool {
         guard let link = links.first(where: { $0.last >= index }) else { return false }
+        if let first = links.first, first.source != nil, !images.contains(where: { $0.index <= index }),
+            source?.canRestore(first.last) != true
+        {
+            return false
+        }
         return (link.kind == .entries || link.last == index)
             && (floor == 1 || images.contains { floor <= $0.index && $0.index <= index })
     }

@@ -1,6 +1,7 @@
 import RaftoralArchive
 import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
+import RaftoralClusterClient
 @_spi(Simulation) import RaftoralNode
 
 /// The bucket of a simulation, the archivers that write to it, and the checks of what it holds.
@@ -14,12 +15,13 @@ final class SimulatedArchive {
     /// The largest bound that any node has had; nil once a node has had none.
     private(set) var boundMillisecondsMax: UInt64? = 0
     /// The applied entry for whose upload `hasCaughtUp` waits.
-    private(set) var awaitedIndex: LogIndex?
+    var awaitedIndex: LogIndex? { awaited.first?.index }
+    private var awaited: [(group: GroupID, index: LogIndex)] = []
     private let world: SimulatedWorld
     private let checker: InvariantChecker
     private var random: SeededRandom
     private var chains: [String: ChainChecker] = [:]
-    private var samples: [(clusterID: String, state: ExpectedState)] = []
+    private var samples: [(clusterID: String, group: GroupID, state: ExpectedState)] = []
     private var extractCount = 0
 
     init(_ profile: ArchiveProfile, bugs: ArchiveBugs, _ world: SimulatedWorld, _ checker: InvariantChecker) {
@@ -31,17 +33,34 @@ final class SimulatedArchive {
             profile.isEncrypted ? secret : .plain, world.random("archive"), SimulatedBucket(world)
         )
         (bucket.latency, bucket.mishaps) = (profile.latency, profile.mishaps)
-        bucket.didCreate = { [unowned self] name, content in chain(containing: name).didCreate(name, content) }
+        bucket.didCreate = { [unowned self] name, content in didCreate(name, content) }
         bucket.didDelete = { [unowned self] name in chain(containing: name).didDelete(name) }
     }
 
-    func chain(of clusterID: String) -> ChainChecker {
-        let chain = chains[clusterID] ?? ChainChecker(clusterID, checker)
-        chains[clusterID] = chain
+    func chain(of clusterID: String, _ group: GroupID = .firstWorkflows) -> ChainChecker {
+        let chain = chains["\(clusterID)/\(group)"] ?? ChainChecker(clusterID, group, checker)
+        chains["\(clusterID)/\(group)"] = chain
         return chain
     }
 
-    private func chain(containing name: String) -> ChainChecker { chain(of: String(name.prefix { $0 != "/" })) }
+    private func chain(containing name: String) -> ChainChecker {
+        let folders = name.split(separator: "/")
+        return chain(of: String(folders[0]), GroupID(UInt64(folders[1]) ?? 1))
+    }
+
+    private func didCreate(_ name: String, _ content: [UInt8]) {
+        let own = chain(containing: name)
+        own.didCreate(name, content)
+        own.source = own.links.first?.source.map { chain(of: String(name.prefix { $0 != "/" }), $0) }
+    }
+
+    /// The cut of a promotion of several groups.
+    func cut(of clusterID: String) -> Cut? {
+        let (name, codec) = (chain(of: clusterID).names.cut, ObjectCodec(keys: keys, location: "bucket"))
+        return bucket.objects[name].flatMap { try? codec.decode($0, named: name) }.flatMap {
+            try? Cut($0.header, body: $0.body)
+        }
+    }
 
     func count(into statistics: inout SimulationStatistics) {
         statistics.extracts = extractCount
@@ -63,11 +82,13 @@ final class SimulatedArchive {
     }
 
     func startArchiver(in cluster: Cluster, store: any ObjectStore, on host: String) {
-        watch(Archiver.start(in: cluster, store: store, keys: keys, bugs: bugs).chain, on: host)
+        if let archiver = Archiver.start(in: cluster, store: store, keys: keys, bugs: bugs) {
+            watch(archiver.chain, on: host)
+        }
     }
 
     func watch(_ client: ArchiveChain, on host: String) {
-        client.didAccept = { [truth = chain(of: client.clusterID)] in truth.didAccept($0, on: host) }
+        client.didAccept = { [truth = chain(of: client.clusterID, client.group)] in truth.didAccept($0, on: host) }
     }
 
     /// The bucket has its faults whenever the machines have theirs.
@@ -98,42 +119,57 @@ final class SimulatedArchive {
 
     /// Whether the archive has all that was applied at the first of these calls. Then it is also read and compared.
     func hasCaughtUp(with simulation: Simulation) -> Bool {
-        guard let member = simulation.active.first(where: { $0.node != nil && $0 !== simulation.damage?.member }),
-            let clusterID = member.node?.clusterID, let applied = member.workflowGroup?.appliedIndex
-        else { return false }
-        if awaitedIndex == nil {
-            awaitedIndex = applied
-            note(member, of: simulation, isStored: false)
+        let members = simulation.active.filter { $0.workflowGroup != nil && $0 !== simulation.damage?.member }
+        guard let node = members.first?.node else { return false }
+        let (clusterID, groups) = (node.clusterID, node.workflows.group.membership.workflowGroups)
+        if awaited.isEmpty {
+            for group in groups {
+                guard let member = members.first(where: { $0.workflowGroup?.id == group }) else { continue }
+                awaited.append((group, member.workflowGroup?.appliedIndex ?? 0))
+                note(member, of: simulation, isStored: false)
+            }
         }
-        guard chain(of: clusterID).lastIndex >= awaitedIndex ?? applied else { return false }
-        awaitedIndex = nil
+        awaited.removeAll { chain(of: clusterID, $0.group).lastIndex >= max(1, $0.index) }
+        guard awaited.isEmpty else { return false }
         compareSamples(simulation)
-        if let problem = ArchiveReader(self, clusterID).verify() { checker.fail(ChainChecker.imageRule, problem) }
+        for group in groups {
+            if let problem = ArchiveReader(self, clusterID, group).verify() {
+                checker.fail(ChainChecker.imageRule, problem)
+            }
+        }
         return true
     }
 
     private func note(_ member: SimulatedMember, of simulation: Simulation, isStored: Bool) {
         guard member !== simulation.damage?.member, simulation.diskCopy == nil, let node = member.node,
-            let applied = member.workflowGroup?.appliedIndex
+            let own = member.workflowGroup, member.cluster?.isRegrouping != true
         else { return }
         let disk = member.disk.copy()
         // A node that has just joined has no store yet.
         guard let stored = try? OfflineStore(on: disk, limits: Limits()).read({ $1.head.metadata.index }) else {
             return
         }
-        let index = isStored ? stored : max(stored, applied)
+        let index = isStored ? stored : max(stored, own.appliedIndex)
         samples.append(
-            (node.clusterID, ExpectedState(index: index, earlierDisk: disk, entries: simulation.checker.entries)))
+            (
+                node.clusterID, own.id,
+                ExpectedState(index: index, earlierDisk: disk, entries: simulation.checker.entries(of: own.id))
+            ))
     }
 
     private func compareSamples(_ simulation: Simulation) {
-        for (clusterID, state) in samples where chain(of: clusterID).canRestore(state.index) {
+        for (clusterID, group, state) in samples where chain(of: clusterID, group).canRestore(state.index) {
             extractCount += 1
             let limits = simulation.limits(of: random.draw(0...9))
-            let (reader, distortion) = (ArchiveReader(self, clusterID), simulation.options.storeDistortion)
-            guard let problem = reader.difference(from: state, limits, distortion: distortion) else { continue }
-            checker.fail(ArchiveReader.rule, "index \(state.index) of cluster \(clusterID): \(problem)")
+            let (reader, distortion) = (ArchiveReader(self, clusterID, group), simulation.options.storeDistortion)
+            let problem =
+                simulation.options.hasGroups
+                ? reader.differenceOfGroup(from: state, limits)
+                : reader.difference(from: state, limits, distortion: distortion)
+            guard let problem else { continue }
+            checker.fail(
+                ArchiveReader.rule, "index \(state.index) in group \(group) of cluster \(clusterID): \(problem)")
         }
-        samples = samples.filter { $0.state.index > chain(of: $0.clusterID).lastIndex }
+        samples = samples.filter { $0.state.index > chain(of: $0.clusterID, $0.group).lastIndex }
     }
 }

@@ -17,12 +17,15 @@ final class Failover {
     static let stopRule = "a cluster that reaches its seal stops"
     static let leaseRule = "nodes have their leases while the bucket works"
     static let workRule = "the new cluster finishes the work"
+    /// The common time of working groups is behind each of them by an idle second, an upload and the skew of their clocks.
+    private static let cutLagMilliseconds: UInt64 = 2_500
 
     let old: Simulation
     let new: Simulation
     let archive: SimulatedArchive
     let client: FenceClient
     let setup: FailoverSetup
+    private(set) lazy var groups = GroupFailover(self)
     private let story: FailoverStory
     private let standbys: Standbys
     private let fence = FenceChecker()
@@ -52,8 +55,14 @@ final class Failover {
     }
 
     var chain: ChainChecker { archive.chain(of: standbys.clusterID) }
+    /// The header that names the new cluster.
+    var successor: ObjectHeader? {
+        chain.seal.flatMap { $0.branches.isEmpty ? $0 : archive.cut(of: standbys.clusterID)?.header }
+    }
     var leader: SimulatedMember? { old.active.first { $0.workflowGroup?.role == .leader } }
     var haveAllLeases: Bool { old.active.allSatisfy { $0.node != nil && $0.cluster?.fence.problem == nil } }
+
+    func chain(of group: GroupID) -> ChainChecker { archive.chain(of: standbys.clusterID, group) }
 
     func run() -> SimulationOutcome {
         begin()
@@ -63,7 +72,7 @@ final class Failover {
         let lostCount = checkLoss()
         finishWork()
         old.statistics.failover =
-            "\(setup.isPlanned ? "planned" : "unplanned") wait \(chain.seal?.fenceMilliseconds ?? 0) ms standbys "
+            "\(setup.isPlanned ? "planned" : "unplanned") wait \(successor?.fenceMilliseconds ?? 0) ms standbys "
             + "\(new.active.count)/\(new.members.count) lost \(lostCount)"
         if old.options.recordsCommands { old.recordFenceEntries() }
         standbys.end()
@@ -77,6 +86,7 @@ final class Failover {
     func wait(for goal: String, rule: String = "liveness", until condition: () -> Bool) {
         let isReached = old.pass(.seconds(old.options.recoverySeconds)) {
             old.switchOffRemoved()
+            if !reports.isEmpty { groups?.addStandbys() }
             return condition()
         }
         if !isReached { old.checker.fail(rule, "waited in vain for \(goal); \(old.whatIsMissing)") }
@@ -106,9 +116,10 @@ final class Failover {
 
     func startStandbys() {
         for _ in setup.teams.joined() { new.addMember().start() }
+        let first = new.members
         wait(for: "the standbys to follow", rule: Self.promotionRule) {
-            reports = new.members.compactMap(standbys.report).filter { $0.phase == .following }
-            return reports.count == new.members.count
+            reports = first.compactMap(standbys.report).filter { $0.phase == .following }
+            return reports.count == first.count
         }
     }
 
@@ -154,15 +165,19 @@ final class Failover {
 
     private func promote() {
         if new.members.isEmpty { startStandbys() }
-        let stop = setup.isPlanned ? ask(old, StopClusterRequest(clusterID: standbys.clusterID)) : nil
+        let proof: Promotion.Proof = setup.isPlanned ? .stopEntries(stopGroups()) : .archivedBound
         guard old.checker.violation == nil else { return }
-        let proof: Promotion.Proof = stop.map { .stopEntries([.firstWorkflows: $0.index]) } ?? .archivedBound
-        for team in setup.teams { standbys.promote(team.map { reports[$0] }, proof, log: old.operators.log) }
+        for team in setup.teams {
+            standbys.promote(team.map { reports[$0] }, team: team, proof, log: old.operators.log)
+        }
         wait(for: "a promotion", rule: Self.promotionRule) { promotedDisk != nil }
         guard old.checker.violation == nil, let promotedDisk else { return }
         do {
             let store = try OfflineStore(on: promotedDisk, limits: new.limits(of: 0))
-            let expected = ExpectedState(index: chain.lastIndex, earlierDisk: firstDisk, entries: old.checker.entries)
+            let cut = archive.cut(of: standbys.clusterID)
+            if let cut { groups?.check(cut) }
+            let index = cut?[.firstWorkflows]?.point.index ?? chain.lastIndex
+            let expected = ExpectedState(index: index, earlierDisk: firstDisk, entries: old.checker.entries)
             if let problem = try expected.difference(from: store) { old.checker.fail(Self.stateRule, problem) }
             promotedState = try store.engine()
         } catch {
@@ -173,14 +188,24 @@ final class Failover {
         if setup.isPlanned { old.successor = new }
     }
 
+    private func stopGroups() -> [GroupID: LogIndex] {
+        if let groups { return groups.stopAll(standbys.clusterID) }
+        return [.firstWorkflows: ask(old, StopClusterRequest(clusterID: standbys.clusterID))?.index ?? 0]
+    }
+
     private func didPromote(_ member: SimulatedMember, to identity: NodeIdentity) {
-        guard let seal = chain.seal, seal.members.clusterID == identity.clusterID,
+        guard let seal = successor, seal.members.clusterID == identity.clusterID,
             seal.members.members.contains(where: { $0.nodeID == identity.nodeID && $0.address == "\(member.address)" })
         else { return old.checker.fail(Self.successorRule, "\(member.host) is in cluster \(identity.clusterID)") }
-        guard promotedDisk == nil else { return }
+        // A group that the archive does not know can serve only on nodes without a bound.
+        let isBounded = seal.boundMilliseconds != nil && (groups == nil || archive.boundMillisecondsMax != nil)
+        let areAllBounded = groups?.sealedGroups.allSatisfy {
+            chain(of: $0).lastIndex == 0 || chain(of: $0).seal?.boundMilliseconds != nil
+        }
+        if fence.fencedAt == nil, isBounded, areAllBounded != false { fence.fencedAt = old.world.now }
+        guard promotedDisk == nil, member.joinedGroup == nil else { return }
         member.log.record("is promoted")
         promotedDisk = member.disk.copy()
-        if seal.boundMilliseconds != nil { fence.fencedAt = old.world.now }
     }
 
     /// The old machines come back before their bucket does, so for a while only their leases hold them back.
@@ -190,7 +215,9 @@ final class Failover {
         old.pass(.seconds(2))
         healBucket()
         wait(for: "a stop entry on all voters", rule: Self.stopRule) {
-            guard let voters = leader?.workflowGroup?.configuration.voters else { return false }
+            let leaders = groups?.sealedGroups.map { old.leader(of: $0) } ?? [leader]
+            guard leaders.allSatisfy({ $0 != nil }) else { return false }
+            let voters = leaders.flatMap { $0?.workflowGroup?.configuration.voters ?? [] }
             return old.active.filter { $0.nodeID.map(voters.contains) == true }.allSatisfy {
                 $0.node != nil && $0.cluster?.fence.stopIndex != nil && $0.cluster?.fence.problem != nil
             }
@@ -205,13 +232,18 @@ final class Failover {
 
     @discardableResult
     private func checkLoss() -> Int {
-        let bound = setup.isPlanned ? 0 : archive.boundMillisecondsMax
+        // A group that is down holds the cut back for all, so only the rule of the cut bounds that loss.
+        let bound: UInt64? =
+            setup.isPlanned
+            ? 0
+            : story == .randomGroups
+                ? nil : archive.boundMillisecondsMax.map { $0 + (groups == nil ? 0 : Self.cutLagMilliseconds) }
         return promotedState.map { fence.checkLoss(in: $0, boundMilliseconds: bound) } ?? 0
     }
 
     private func finishWork() {
         wait(for: "the standbys that the seal names, and no others", rule: Self.promotionRule) {
-            new.active.allSatisfy { $0.node != nil } && new.active.count == chain.seal?.members.members.count
+            new.active.allSatisfy { $0.node != nil } && new.active.count == successor?.members.members.count
         }
         ask(new, PutRequest(key: "promoted", value: []), rule: Self.workRule)
         for run in waitingRuns {
@@ -221,7 +253,9 @@ final class Failover {
         if setup.isPlanned { wait(for: "the clients", rule: Self.workRule) { old.areClientsIdle } }
         new.recover()
         new.endTogether()
-        guard setup.isPlanned, old.checker.violation == nil, let node = new.active.first?.node else { return }
+        guard setup.isPlanned, old.checker.violation == nil,
+            let node = new.active.first(where: \.hasDefaultNamespace)?.node
+        else { return }
         old.checkWorkloads(on: node)
         old.checkVariables()
     }

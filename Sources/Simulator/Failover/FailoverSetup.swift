@@ -15,7 +15,7 @@ struct FailoverSetup {
 
     private(set) var options: SimulationOptions
     private(set) var standbyWeights: [Fault.Kind: Int] = [:]
-    /// The standbys that each operator promotes, by their slots. The operators act at the same time.
+    /// The standbys that each operator promotes, by their places among those of a group. The operators act at the same time.
     private(set) var teams = [[0]]
     private(set) var isPlanned = false
     private var profile = FaultProfile.calm
@@ -39,7 +39,20 @@ struct FailoverSetup {
         case .strayImage: (archive.configuration.pace.imageMilliseconds, options.nodeCount) = (0, 1)
         case .rivals: (teams, options.nodeCount) = ([[0, 1, 2], [3]], 1)
         case .planned: (isPlanned, teams) = (true, [[0, 1, 2]])
+        case .randomGroups:
+            draw()
+            var random = SimulatedWorld(seed: options.seed).random("groups")
+            options.groupProfile = GroupProfile(drawnFrom: &random)
+            teams = teams.indices.map { [$0] }
+            profile.driftPartsPerMillionMax = min(profile.driftPartsPerMillionMax, GroupProfile.driftPartsPerMillionMax)
+        case .plannedGroups, .cutOffGroups, .unseenSplit:
+            (options.groupProfile, archive.boundsMilliseconds) = (GroupProfile(), [Self.boundMilliseconds])
+            options.groupProfile?.nodeCount = 1
+            options.nodeCount = 1
+            (isPlanned, teams) = story == .plannedGroups ? (true, [[0, 1]]) : (false, [[0], [1]])
         }
+        // The ledgers expect all that was acknowledged.
+        if !isPlanned { options.groupProfile?.ledgerPauseMilliseconds = nil }
         if isPlanned {
             (options.clientCount, options.workerThinkMilliseconds) = (1, 3_000)
             profile.workers = WorkerProfile()

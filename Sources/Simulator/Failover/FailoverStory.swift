@@ -2,7 +2,7 @@ import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
 import RaftoralMessages
 
-/// What happens to a cluster before its standbys are promoted. Each story but the first leads straight to a situation in which a rule
+/// What happens to a cluster before its standbys are promoted. Each story but the random ones leads straight to a situation in which a rule
 /// of Tests/Models/fence.pml matters.
 package enum FailoverStory: CaseIterable, Sendable {
     /// The seed draws the setup, and faults of both clusters and of the bucket.
@@ -25,13 +25,21 @@ package enum FailoverStory: CaseIterable, Sendable {
     case rivals
     /// The old cluster is stopped first, and its clients and workers continue at the new one.
     case planned
+    /// As `random`, while the cluster adds groups and splits them.
+    case randomGroups
+    /// A planned switch of four groups, one of which is split from another split one.
+    case plannedGroups
+    /// The same groups keep running, but cannot reach the bucket.
+    case cutOffGroups
+    /// The seal comes before the archive has a split that is committed.
+    case unseenSplit
 
     private static let bound = Nanoseconds.milliseconds(FailoverSetup.boundMilliseconds)
 
     func play(in failover: Failover) {
         if self != .strayImage { failover.startStandbys() }
         switch self {
-        case .random: inflictFaults(failover)
+        case .random, .randomGroups: inflictFaults(failover)
         case .cutOff: failover.cutOldClusterFromBucket()
         case .frozen: freeze(failover)
         case .outage: outlastOutage(failover)
@@ -40,6 +48,11 @@ package enum FailoverStory: CaseIterable, Sendable {
         case .lateWrite: delayWrite(failover)
         case .strayImage: uploadOnlyImages(failover)
         case .rivals: break
+        case .plannedGroups: failover.groups?.grow()
+        case .cutOffGroups:
+            failover.groups?.grow()
+            failover.cutOldClusterFromBucket()
+        case .unseenSplit: failover.groups?.splitUnseen()
         case .planned: failover.old.pass(.seconds(4))
         }
     }
@@ -52,7 +65,10 @@ package enum FailoverStory: CaseIterable, Sendable {
         failover.new.scheduleFaults()
         failover.archive.beginFaults(with: old)
         old.world.schedule(after: .seconds(old.options.faultSeconds)) { [unowned failover] in failover.endFaults() }
-        old.pass(.milliseconds(random.draw(1_000...12_000)))
+        old.pass(.milliseconds(random.draw(1_000...(self == .random ? 12_000 : 24_000)))) {
+            failover.groups?.addStandbys()
+            return false
+        }
         guard random.chance(perMille: failover.setup.isPlanned ? 200 : 700) else { return }
         failover.cutOldClusterFromBucket()
         old.pass(.milliseconds(random.drawLogarithmic(100...10_000)))

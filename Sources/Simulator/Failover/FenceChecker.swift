@@ -42,7 +42,8 @@ final class FenceChecker: @unchecked Sendable {
 
     /// The client's view also covers answers that bypass the lease check.
     func didReceiveAnswer(from host: String, toWriteOf key: String?) {
-        didAct("an answer of \(host) arrives", within: Self.travelTime)
+        // A fault may hold up the answer to a forwarded call on its way between the nodes.
+        if old?.options.hasGroups == false { didAct("an answer of \(host) arrives", within: Self.travelTime) }
         if let key, let old { writes.append((key, old.world.now)) }
     }
 

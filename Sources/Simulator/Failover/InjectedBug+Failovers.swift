@@ -1,7 +1,8 @@
 import RaftoralArchive
 @_spi(Injected) import RaftoralCluster
 
-// One bug for each rule of Tests/Models/fence.pml, under the name of its switch. Each has to be caught by the rule that it names.
+// One bug for each rule of Tests/Models/fence.pml, under the name of its switch, and one for several groups.
+// Each has to be caught by the rule that it names.
 extension InjectedBug {
     static let ofFailovers: [InjectedBug] = [
         failoverBug("NO_GAP_OBJECT: a leader skips names", .gap, ChainChecker.chainRule, archive: .skipsNames),
@@ -23,6 +24,12 @@ extension InjectedBug {
             "NO_ARCHIVED_BOUND: a standby does not wait", .cutOff, FenceChecker.fenceRule,
             archive: .ignoresArchivedBound),
         failoverBug("NO_STOP_ENTRY: a switch stops one node", .planned, FenceChecker.lossRule, node: .stopsOnlyOneNode),
+    ]
+
+    static let ofGroupFailovers: [InjectedBug] = [
+        failoverBug(
+            "groups: a chain begins before it is announced", .unseenSplit, FenceChecker.fenceRule,
+            archive: .beginsUnannounced)
     ]
 
     private static func failoverBug(

@@ -29,7 +29,8 @@ final class Standbys {
         guard let loop = member.loop else { return false }
         do throws(StandbyError) {
             let standby = try Standby(
-                directory: configuration.dataDirectory, address: member.address, clusterID: clusterID, store: store,
+                directory: configuration.dataDirectory, address: member.address, clusterID: clusterID,
+                group: member.joinedGroup, store: store,
                 keys: archive.keys, machines: Node.machines(limits: configuration.limits), environment: environment,
                 limits: configuration.limits, bugs: archive.bugs)
             standby.pollMilliseconds = 400
@@ -52,7 +53,8 @@ final class Standbys {
     func stop(on member: SimulatedMember) { running.removeValue(forKey: member.slot)?.stop() }
 
     /// Tries until the chain has a seal. If the archive shows no bound, the operator claims that the old cluster is down.
-    func promote(_ reports: [StandbyReport], _ proof: Promotion.Proof, log: EventLog) {
+    /// - Parameter team: with several groups, the places of the standbys that are named for each further group.
+    func promote(_ reports: [StandbyReport], team: [Int], _ proof: Promotion.Proof, log: EventLog) {
         let loop = SimulatedLoop(world: simulation.world, host: "promoter\(operators.count + 1)")
         let store = SimulatedBucket.Client(archive.bucket, on: loop)
         operators.append((loop, store))
@@ -60,21 +62,41 @@ final class Standbys {
         archive.watch(chain, on: loop.host)
         let environment = loop.environment(
             network: simulation.network.interface(of: loop), disk: FaultDisk(), randomSeed: simulation.random.next())
-        let promotion = Promotion(chain: chain, standbys: reports, environment: environment)
         func attempt(_ proof: Promotion.Proof) {
-            loop.run {
+            loop.run { [self] in
                 do throws(ArchiveError) {
+                    let further = try await furtherReports(team, in: chain, proof)
+                    var promotion = Promotion(chain: chain, standbys: reports + further, environment: environment)
+                    promotion.choice = .common
                     let seal = try await promotion.seal(proof)
                     log.record(
                         "\(loop.host) finds the seal after \(seal.last), with a wait of \(seal.fenceMilliseconds) ms")
                 } catch {
                     log.record("\(loop.host): \(error.description.prefix { $0 != "\n" })")
-                    let next = proof == .archivedBound && !error.isTransient ? .oldClusterIsDown : proof
+                    let next = error.description.contains("--old-cluster-is-down") ? .oldClusterIsDown : proof
                     _ = loop.schedule(after: .milliseconds(300)) { attempt(next) }
                 }
             }
         }
         attempt(proof)
+    }
+
+    /// The operator names the groups that the archive shows. If the seals find others, the promotion refuses and is repeated.
+    private func furtherReports(_ team: [Int], in chain: ArchiveChain, _ proof: Promotion.Proof)
+        async throws(ArchiveError)
+        -> [StandbyReport]
+    {
+        guard simulation.options.hasGroups else { return [] }
+        let chains = GroupChains(chain)
+        try await chains.refresh()
+        var groups = chains.parts.map(\.group)
+        if groups.count > 1, proof == .archivedBound || proof == .oldClusterIsDown {
+            groups = try await chains.cut(.common).positions.map(\.group)
+        }
+        return groups.flatMap { group -> [StandbyReport] in
+            let members = simulation.members.filter { $0.joinedGroup == group }
+            return members.isEmpty ? [] : team.compactMap { report(of: members[$0]) }
+        }
     }
 
     func end() { for (loop, store) in operators { loop.crash(endWork: { _ in }, lastRites: store.abandon) } }

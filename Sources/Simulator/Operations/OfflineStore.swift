@@ -10,6 +10,7 @@ import RaftoralWorkflows
 /// The state store of the workflows, on a disk from which no node runs.
 struct OfflineStore {
     let limits: Limits
+    private let group: GroupID
     private let disk: FaultDisk
     private let directory: String
     private let machines: StateMachines
@@ -17,6 +18,7 @@ struct OfflineStore {
     init(on disk: FaultDisk, limits: Limits) throws {
         let data = try DataDirectory.open(SimulatedMember.dataDirectory, disk: disk)
         defer { data.close() }
+        group = data.identity?.groups.first { $0 != .membership } ?? .firstWorkflows
         (self.disk, self.limits, directory, machines) = (disk, limits, data.statePath, Node.machines(limits: limits))
     }
 
@@ -24,8 +26,8 @@ struct OfflineStore {
 
     /// Gives `body` a machine with the state of the store, and the open store.
     func read<Output>(_ body: (EngineMachine, StoredState) throws -> Output) throws -> Output {
-        guard let machine = machines.make(.firstWorkflows) as? EngineMachine,
-            let stored = try StateStore.read(.firstWorkflows, directory: directory, schema: machines.schema, disk: disk)
+        guard let machine = machines.make(group) as? EngineMachine,
+            let stored = try StateStore.read(group, directory: directory, schema: machines.schema, disk: disk)
         else { throw ImpossibleContent("\(directory) has no state of workflows") }
         defer { stored.database.close() }
         machine.take(try machine.preparation(stored))
@@ -45,7 +47,7 @@ struct OfflineStore {
 
     func write(_ batch: StateBatch) throws {
         let store = try StateStore(
-            .firstWorkflows, directory: directory, schema: machines.schema, disk: disk, work: ManualWork())
+            group, directory: directory, schema: machines.schema, disk: disk, work: ManualWork())
         defer { store.close() }
         try store.begin(with: batch)
     }

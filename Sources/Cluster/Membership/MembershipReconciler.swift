@@ -157,7 +157,7 @@ final class MembershipReconciler {
         let unseen = membership.state.members.filter { member in
             member.protocolLevel == 0 && member.nodeID != node.id && !peers.isAlive(member.nodeID, now)
                 && !groups.contains { $0.configuration.isVoter(member.nodeID) }
-                && membership.state.obstacle(toRemoving: member) == nil
+                && !isFirstOfGroup(member) && membership.state.obstacle(toRemoving: member) == nil
         }
         unseenSince = unseenSince.filter { known in unseen.contains { $0.nodeID == known.key } }
         for member in unseen {
@@ -170,6 +170,11 @@ final class MembershipReconciler {
             let removal = MembershipCommand.Remove(nodeID: member.nodeID)
             group.propose(.remove(removal)) { _ in }
         }
+    }
+
+    /// The node that has refounded a group has its only copy, and may be started much later.
+    private func isFirstOfGroup(_ member: MembershipRecord) -> Bool {
+        !membership.isUndivided && !member.isSpare && membership.state.members(of: member.group).first == member
     }
 
     /// The groups continue counting a removed node until their configurations are without it: in a cluster of two nothing

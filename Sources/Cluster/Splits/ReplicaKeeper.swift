@@ -55,7 +55,7 @@ final class ReplicaKeeper {
         // The first node of a recovered group leads at once, before it knows of the splits that its state may have missed.
         let isUninformed = group.configuration.voters == [node.id] && state.highestNodeID < node.id
         local.isGuest =
-            isUninformed || group.id == .spare || plan != nil || state.record(of: group.id)?.phase == .aborted
+            isUninformed || peers.membership.isExpelled(node.id) || group.id == .spare || plan != nil || state.record(of: group.id)?.phase == .aborted
     }
 
     /// A learner of an aborted plan may be assigned to the source before it has deleted its copy. It keeps the copy, but acknowledges

@@ -70,12 +70,11 @@ extension NodeStarter {
     }
 
     /// Any member puts the request through the log; the leader is asked first, because it is nearest to it.
-    /// - Parameter origin: of the data with which this node refounds the group of its configuration.
     func askToJoin(
         _ found: [DiscoveredPeer], _ advertised: HostPort, as id: NodeID?, _ discovery: Discovery,
-        deadline: Nanoseconds, refounding origin: String? = nil
+        deadline: Nanoseconds
     ) async throws(NodeError) -> JoinResponse {
-        if configuration.avoidsFirstGroup || origin != nil {
+        if configuration.avoidsFirstGroup {
             // An older member would ignore the fields, and put this node into group 1. A member that has just joined knows no level.
             var level = try await status(of: found, discovery, deadline: deadline).protocolLevel
             while level == 0, environment.clock.now < deadline {
@@ -99,7 +98,7 @@ extension NodeStarter {
             address: advertised.description, nodeID: id ?? .none, requestID: token,
             highestKnownNodeID: NodeID(nextNodeID(found).rawValue - 1), protocolLevel: configuration.protocolLevel,
             isNonVoter: configuration.isNonVoter, zone: configuration.zone ?? "", isSpare: configuration.isSpare,
-            groupID: configuration.group ?? 0, refoundsGroup: origin != nil, origin: origin ?? "")
+            groupID: configuration.group ?? 0)
         return try await ask(
             found, ClusterServicePath.join, request, JoinResponse.self, discovery, deadline: deadline
         ) { status, target in

@@ -287,6 +287,10 @@ def test_only_nodes_with_the_cluster_token_found_a_cluster_over_tls(processes, t
         ("--bootstrap-expect 3 --bootstrap", "give one of them"),
         ("--bootstrap-expect 3 --peers 127.0.0.1:1 --node-id 2", "leave --node-id out"),
         ("--bootstrap --non-voter", "first node of a cluster votes"),
+        ("--bootstrap --spare", "is in group 1"),
+        ("--peers 127.0.0.1:1 --spare --group 2", "--spare or --group"),
+        ("--peers 127.0.0.1:1 --group 0", "from 1"),
+        pytest.param(f"--bootstrap --zone {'z' * 256}", "from 1 to 255", id="long zone"),
     ],
 )
 def test_flags_that_contradict_each_other_are_refused(processes, flags, text):

@@ -1,0 +1,101 @@
+"""Nodes join, leave and lose their disks in a cluster of several groups."""
+
+import shutil
+
+import groups_pb2 as pb
+import groups_pb2_grpc as rpc
+import pytest
+from groups import Groups, listed
+from nodes import PATIENCE, failure, wait_for
+from test_damage import data, flip
+
+pytestmark = pytest.mark.long
+
+
+def id_of(node):
+    return node.status().node_id
+
+
+def wait_until_group_is(groups, group, nodes):
+    def is_so():
+        summary = listed(groups.entry, group)[group]
+        return set(summary.node_ids) == {each.node_id for each in summary.status.replicas if each.voter} == set(map(id_of, nodes))
+
+    wait_for(f"group {group} has exactly these voters", is_so)
+
+
+def refusal(groups, *words):
+    code, out, err = groups.processes.run(*words, "--address", groups.entry.address)
+    assert code != 0, out
+    return err
+
+
+def test_a_node_returns_to_its_group_after_a_lost_disk_and_after_a_repair(processes):
+    groups = Groups(processes)
+    nodes = groups[groups.add("shop", count=3)]
+    flags = ("--peers", groups.entry.address, "--spare", "--repair-from-peers", "--discovery-timeout", 300)
+    for place, harm in enumerate([shutil.rmtree, lambda directory: flip(directory / "identity", 20)]):
+        nodes[place].end()
+        harm(processes.directory / data(nodes[place]))
+        nodes[place] = processes.node(*flags, port=nodes[place].port).wait_until_running()
+        wait_until_group_is(groups, 2, nodes)
+    wait_until_group_is(groups, 1, groups[1])
+    assert groups.owner("shop") == 2
+
+
+def test_the_commands_for_members_work_through_a_node_of_another_group(processes):
+    groups = Groups(processes)
+    [first] = groups[groups.add("shop")]
+    assert "group 2 would have no voter" in refusal(groups, "cluster", "remove", id_of(first))
+    assert "is in group 1" in refusal(groups, "cluster", "replace", id_of(first), 1)
+    flags = ("--bootstrap-expect", 1, "--peers", groups.entry.address, "--group", 2, "--zone", "west")
+    second = processes.node(*flags).wait_until_running()
+    wait_until_group_is(groups, 2, [first, second])
+    groups.command("cluster", "transfer-leader", id_of(second))
+    wait_for("the second node leads", lambda: second.group(2).leader_node_id == id_of(second))
+
+    [spare] = groups.spares(1)
+    table = groups.command("cluster", "members")
+    assert "west" in table and "spare" in table and "joining" not in table, table
+    groups.command("cluster", "replace", id_of(second), id_of(spare))
+    assert second.wait() == 3
+    wait_until_group_is(groups, 2, [first, spare])
+    again = processes.node(*flags, port=second.port).wait_until_running()
+    wait_until_group_is(groups, 2, [first, spare, again])
+
+
+def test_a_removal_that_would_stop_another_group_is_refused(processes):
+    groups = Groups(processes, 2)
+    lost, needed, _ = groups[groups.add(count=3)]
+    lost_id = id_of(lost)
+    lost.end()
+
+    def is_silent():
+        views = [node.group(0) for node in groups.nodes if node.is_running]
+        return all(not 0 <= each.last_contact_milliseconds < 1000 for view in views for each in view.replicas if each.node_id == lost_id)
+
+    wait_for("nobody hears the lost node", is_silent)
+    assert "group 2 would have 1 living voters of 2" in refusal(groups, "cluster", "remove", id_of(needed))
+    groups.command("cluster", "remove", lost_id)
+
+
+def test_requests_for_groups_are_checked_and_can_be_repeated(processes):
+    groups = Groups(processes)
+    [spare] = groups.spares(1)
+    service, nodes = rpc.GroupServiceStub(groups.entry.channel), [id_of(spare)]
+    for method, request, words in [
+        (service.AddGroup, pb.AddGroupRequest(), "needs 3 spare nodes"),
+        (service.AddGroup, pb.AddGroupRequest(node_ids=range(1, 7)), "at most 5"),
+        (service.AddGroup, pb.AddGroupRequest(node_ids=nodes * 2), "twice"),
+        (service.AddGroup, pb.AddGroupRequest(request_id="x" * 513), "512 bytes"),
+        (service.SplitGroup, pb.SplitGroupRequest(group_id=1, namespaces=["a"] * 1025), "1 to 1024"),
+        (service.SplitGroup, pb.SplitGroupRequest(group_id=1, namespaces=["a"], node_ids=nodes), "no namespace 'a'"),
+        (service.SplitGroup, pb.SplitGroupRequest(namespaces=["default"], node_ids=nodes), "no workflow group 0"),
+        (service.AbortSplit, pb.AbortSplitRequest(group_id=1), "has no split"),
+        (service.ListGroups, pb.ListGroupsRequest(group_id=2), "no workflow group 2"),
+    ]:
+        assert words in failure(lambda method=method, request=request: method(request, timeout=PATIENCE)).details()
+    request = pb.AddGroupRequest(node_ids=nodes, request_id="once")
+    assert [service.AddGroup(request, timeout=PATIENCE).group_id for _ in range(2)] == [2, 2]
+    stranger = processes.node("--peers", groups.entry.address, "--group", 3)
+    assert stranger.wait() != 0 and "no workflow group 3" in stranger.err.text

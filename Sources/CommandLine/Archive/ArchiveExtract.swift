@@ -44,7 +44,13 @@ extension ArchiveCommand {
                     "--cut chooses among the newest states of all groups: give it without --at, --before and --only-group."
                 )
             }
-            if ["", "-"].contains(out) { throw ValidationError("--out is the name of a file, such as then.sqlite.") }
+            // The files are not encrypted, and must not end up in a folder such as the archive's.
+            let hasOtherFiles = ((try? FileDisk().list(out)) ?? []).contains { name in
+                !["manifest", "group-", "extracting", "lost+found"].contains { name.hasPrefix($0) }
+            }
+            guard ["", "-"].contains(out) || hasOtherFiles else { return }
+            throw ValidationError(
+                "--out is the name of a file, such as then.sqlite. With several groups it is a folder of its own.")
         }
 
         func run() throws {

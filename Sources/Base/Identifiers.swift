@@ -45,7 +45,7 @@ public struct GroupID: NumericIdentifier {
     @inlinable public static var membership: GroupID { GroupID(rawValue: 0) }
     @inlinable public static var firstWorkflows: GroupID { GroupID(rawValue: 1) }
     /// Stands for the workflow group of a spare node: an empty replica without members, which no message names.
-    @inlinable public static var spare: GroupID { GroupID(rawValue: 0xFFFF_FFFF) }
+    @inlinable package static var spare: GroupID { GroupID(rawValue: 0xFFFF_FFFF) }
 }
 
 /// A Raft term. 0 precedes every election.

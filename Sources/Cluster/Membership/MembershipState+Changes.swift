@@ -117,7 +117,7 @@ extension MembershipState {
     mutating func settle(_ plan: GroupID) -> MembershipResult {
         for index in groups.indices where groups[index].groupID == plan && groups[index].phase != .planned {
             groups[index].isSettled = true
-            // The record stays for ever, because a founder may return at any time, and has to learn the outcome.
+            // The record stays permanently, because a founder may return at any time, and has to learn the outcome.
             if groups[index].phase == .aborted { groups[index].namespaces = [] }
         }
         return .done

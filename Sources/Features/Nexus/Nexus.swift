@@ -32,7 +32,7 @@ package final class Nexus: Feature {
 
     package static func start(in workflows: Workflows, _ router: Router) {
         EndpointCalls(registry: Registry(workflows: workflows, router: router)).register(on: router)
-        OperationCalls(workflows: workflows).register(on: router)
+        OperationCalls(workflows: workflows, router: router).register(on: router)
         let (queues, urls) = (NexusQueues(workflows.dispatcher), URLCarrier(workflows.node, workflows.group.attempts))
         workflows.nexusQueues = queues
         let groups = GroupCarrier(workflows.node, router)

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralOperatorMessages
@@ -8,6 +9,7 @@ import RaftoralWorkflows
 /// The calls for Nexus operations without a workflow. The engine has them as runs of a kind of their own.
 struct OperationCalls {
     let workflows: Workflows
+    unowned let router: Router
 
     private var lists: VisibilityCalls { VisibilityCalls(workflows: workflows, kind: .operation) }
 
@@ -32,6 +34,18 @@ struct OperationCalls {
     private func start(_ call: any ServiceCall, _ asked: Temporal.StartNexusOperationExecutionRequest) {
         let limits = workflows.engine.namespaces.limits(of: asked.namespaceName)
         guard call.accept(unless: Validation.start(asked, limits)) else { return }
+        let isMissing = { workflows.engine.endpoints[name: asked.endpoint] == nil }
+        guard workflows.group.id != .firstWorkflows, isMissing() else { return propose(asked, for: call) }
+        // SDKs do not retry `NOT_FOUND`, so it must not come from a copy of the endpoints that is behind.
+        let (clock, wait) = (workflows.node.clock, Nanoseconds.milliseconds(Registry.registryWaitMillisecondsMax))
+        let lag = "the Nexus endpoint '\(asked.endpoint.prefix(200))' has not reached group \(workflows.group.id) from group 1: try again"
+        router.call(Temporal.ListNexusEndpointsRequest(name: asked.endpoint), timeout: wait) { result in
+            let mayExist = (try? result.get())?.endpoints.isEmpty != true
+            call.hold(while: { mayExist && isMissing() ? lag : nil }, until: clock.now + wait, clock) { propose(asked, for: call) }
+        }
+    }
+
+    private func propose(_ asked: Temporal.StartNexusOperationExecutionRequest, for call: any ServiceCall) {
         var request = asked
         request.namespace = ""
         if request.requestID.isEmpty { request.requestID = workflows.node.makeRequestID() }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks each model of Tests/Models with Spin. A model must pass, and must violate an assertion without any one of the rules that its
-# line "// rules:" names.
+# line "// rules:" names. An argument, such as `split`, selects one model.
 set -euo pipefail
 models=$(cd "$(dirname "$0")/../Tests/Models" && pwd)
 command -v spin >/dev/null || { echo "check-models: spin is missing: run scripts/deps.sh spin gcc" >&2; exit 1; }
@@ -19,7 +19,7 @@ fail() {
     exit 1
 }
 
-cp "$models"/*.pml .
+if (($#)); then cp "$models/$1.pml" .; else cp "$models"/*.pml .; fi
 for model in *.pml; do
     search "$model"
     grep -q 'errors: 0$' output || fail "$model violates a property"

@@ -1,0 +1,124 @@
+"""Nexus and the registry of namespaces in a cluster with several groups."""
+
+import concurrent.futures
+
+import grpc
+import pytest
+import test_nexus
+import test_nexus_http
+from groups import Groups
+from http_client import send
+from nexus_player import NexusPlayer
+from nodes import Processes, wait_for
+from test_nexus import RESULT, SUCCEEDED, connect, start_async, states
+from url_server import URLServer
+
+Code = grpc.StatusCode
+
+
+@pytest.fixture(scope="module")
+def shared(program, tmp_path_factory):
+    """Callers are in group 3, handlers in group 2, and all calls go to a spare node."""
+    processes = Processes(program, tmp_path_factory.mktemp("groups-nexus"))
+    try:
+        groups = Groups(processes, 1, "--allow-url", "http://127.0.0.1:*")
+        groups.add("bank")
+        groups.split(1, "default")
+        yield groups, groups.spares(1)[0]
+    finally:
+        processes.end_all()
+
+
+def register(p, name, group, **fields):
+    retention = {"workflow_execution_retention_period": {"seconds": 86_400}}
+    return p.attempt("RegisterNamespace", namespace=name, data={"raftoral.group": str(group)}, **retention | fields)
+
+
+def listed(p):
+    return {each.namespace_info.name: each.namespace_info for each in p.call("ListNamespaces").namespaces}
+
+
+@pytest.mark.parametrize(
+    "scene",
+    [
+        test_nexus.test_a_callback_that_overtakes_the_answer_starts_the_operation_first,
+        test_nexus.test_callbacks_pass_through_continue_as_new_retries_and_resets,
+        test_nexus.test_a_cancellation_waits_for_the_start_and_is_retried,
+        test_nexus.test_a_timeout_leaves_the_handler_running_and_its_late_result_is_dropped,
+        test_nexus.test_a_waiting_request_follows_its_endpoint_and_fails_with_it,
+        test_nexus.test_an_answer_beyond_a_limit_fails_its_operation,
+    ],
+)
+def test_operations_work_between_groups_as_within_one(shared, scene):
+    scene(connect(shared[1], scene.__name__.replace("_", "")))
+
+
+def test_a_spare_node_serves_nexus_over_http(shared):
+    spare = shared[1]
+    test_nexus_http.test_a_caller_outside_starts_and_cancels_operations_of_workers(spare, NexusPlayer(spare.channel, "outside"))
+    p = NexusPlayer(spare.channel, "completed")
+    with URLServer() as server:
+        p.create_endpoint(target={"external": {"url": f"{server.url}/nexus"}})
+        test_nexus_http.test_an_operation_is_cancelled_and_any_node_takes_its_end_once(spare, p, server)
+
+
+def test_a_namespace_of_another_group_is_registered_described_and_deleted(shared):
+    groups, spare = shared
+    p = NexusPlayer(spare.channel, "post", "post")
+    assert [register(p, "post", group).code for group in ("two", 0, 99)] == [Code.INVALID_ARGUMENT] * 2 + [Code.FAILED_PRECONDITION]
+    register(p, "post", 2, description="letters")
+    assert (groups.owner("post"), register(p, "post", 1).code) == (2, Code.ALREADY_EXISTS)
+    groups.command("namespace", "update", "post", "--email", "a@example.com")
+    info = listed(p)["post"]
+    assert (info.description, info.owner_email, dict(info.data)) == ("letters", "a@example.com", {})
+    for each in listed(p).values():
+        assert p.call("DescribeNamespace", namespace="", id=each.id).namespace_info == each
+    endpoint = p.create_endpoint()
+    start_async(p)
+    assert [p.attempt("DeleteNamespace", namespace=name).code for name in ("post", "default")] == [Code.FAILED_PRECONDITION] * 2
+    p.call("DeleteNexusEndpoint", id=endpoint.id, version=1)
+    groups.command("namespace", "delete", "post", "--yes")
+    assert p.kinds() == ["scheduled", "started", "failed"]
+    assert p.attempt("DescribeNamespace", namespace="post").code == Code.NOT_FOUND
+    register(p, "post", 3)
+    assert groups.owner("post") == 3
+    assert listed(p)["post"].id != info.id
+
+
+def test_requests_and_results_follow_their_namespaces_through_splits(processes):
+    groups = Groups(processes)
+    p = connect(groups.entry, "moved")
+    start_async(p)
+    p.complete(p.task(), p.operation(), p.operation())
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        outside = pool.submit(send, groups.entry, "POST", "/namespaces/bank/task-queues/q/nexus-services/Shop/order")
+        groups.split(1, "bank")
+        p.succeed(p.nexus_task({"name": "q"}))
+        assert outside.result().status == 200
+    p.succeed(p.nexus_task())
+    p.events("completed")
+    groups.split(1, "default")
+    p.succeed(p.nexus_task())
+    p.handle(RESULT)
+    assert states(p) == [SUCCEEDED]
+    wait_for("all results", lambda: p.kinds().count("completed") == 3)
+
+
+def test_a_group_that_is_down_gets_results_endpoints_and_deletions_when_it_returns(processes):
+    groups = Groups(processes, 2)
+    [node] = groups[groups.add("shop", "old")]
+    p = connect(groups.entry, "late")
+    p.namespace = "shop"
+    start_async(p)
+    node.end()
+    p.handle(RESULT)
+    p.create_endpoint(name="later")
+    assert p.attempt("DeleteNamespace", namespace="old", within=2).code == Code.DEADLINE_EXCEEDED
+    assert register(p, "new", 2).code == Code.UNAVAILABLE
+    assert set(listed(p)) == {"default", "shop", "old", "bank"}
+    groups.restart(*groups.nodes)
+    p.channel = groups.entry.channel
+    assert p.kinds("completed") == ["scheduled", "started", "completed"]
+    assert states(p) == [SUCCEEDED]
+    assert p.call("StartNexusOperationExecution", operation_id="o", endpoint="later", service="Shop", operation="order").started
+    wait_for("the deletion", lambda: "old" not in listed(p))

@@ -19,6 +19,7 @@ final class TestGroup: Group {
     lazy var runs = Runs(self, machine)
     private(set) var store: GroupStore
     let clock = TestClock()
+    let servesOwnGroup = true
     let work: ShuffledWork
     let disk = MemoryDisk()
     let node: NodeContext

@@ -21,6 +21,8 @@ package protocol Group: AnyObject {
     var protocolLevel: UInt32 { get }
     /// False while a full disk or the fence keeps commands out.
     var takesCommands: Bool { get }
+    /// False on a spare node, on a new node of a split, and while a recovered state has namespaces that have moved.
+    var servesOwnGroup: Bool { get }
     /// Nil for a group without a fence.
     var attempts: AttemptGate? { get }
     /// What is wrong with this node's disk; nil when it is healthy.

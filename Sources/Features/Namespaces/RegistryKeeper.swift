@@ -53,7 +53,7 @@ final class RegistryKeeper: GroupService {
     }
 
     private func scan() {
-        guard group.isLeader, group.node.phase != .stopped, let workflows else { return }
+        guard group.isLeader, group.servesOwnGroup, group.node.phase != .stopped, let workflows else { return }
         let (registry, namespaces) = (Registry(workflows: workflows, router: router), workflows.engine.namespaces)
         revision = namespaces.stubs.revision
         let (stubs, claimed, homes) = (

@@ -66,6 +66,7 @@ final class GroupCarrier {
     private var turns: Deque<Line> = []
     private var openCount = 0
     private var byteCount = 0
+    private var lastPlace = 0
     private var wake: (any ScheduledTimer)?
 
     init(_ node: NodeContext, send: @escaping Send) { (self.node, self.send) = (node, send) }
@@ -73,14 +74,20 @@ final class GroupCarrier {
     func carry(_ attempt: NexusAttempt, to destination: Destination) {
         let line = lines[destination] ?? Line(destination)
         lines[destination] = line
-        enqueue(attempt, in: line, isFirst: false)
+        enqueue(attempt, in: line, keepsPlace: false)
         didChange(line)
     }
 
-    private func enqueue(_ attempt: NexusAttempt, in line: Line, isFirst: Bool) {
+    private func enqueue(_ attempt: NexusAttempt, in line: Line, keepsPlace: Bool) {
         guard !attempt.isWithdrawn else { return }
         attempt.putBack()
-        if isFirst { line.waiting.prepend(attempt) } else { line.waiting.append(attempt) }
+        if keepsPlace {
+            line.waiting.insert(attempt, at: line.waiting.firstIndex { $0.place > attempt.place } ?? line.waiting.count)
+        } else {
+            lastPlace += 1
+            attempt.place = lastPlace
+            line.waiting.append(attempt)
+        }
         attempt.onWithdrawal = { [weak line] in
             guard let line else { return }
             line.withdrawnCount += 1
@@ -113,7 +120,7 @@ final class GroupCarrier {
                 attempt.take { [self] task in
                     // Other attempts may have taken the memory while this one was loaded.
                     if let task, hasMemory, line.hasMemory { return begin(task, of: attempt, in: line) }
-                    if task != nil { enqueue(attempt, in: line, isFirst: true) }
+                    if task != nil { enqueue(attempt, in: line, keepsPlace: true) }
                     count(-1, byteCount: 0, in: line)
                 }
             }
@@ -145,7 +152,7 @@ final class GroupCarrier {
             // A request that is refused again and again must not hold back those behind it.
             let isUntaken = if case .untaken = reply { true } else { false }
             _ = node.clock.schedule(after: .milliseconds(isUntaken ? 1 : Self.retryMilliseconds)) { [self] in
-                enqueue(attempt, in: line, isFirst: isUntaken)
+                enqueue(attempt, in: line, keepsPlace: isUntaken)
                 release()
             }
         }

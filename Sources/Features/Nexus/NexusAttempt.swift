@@ -31,6 +31,8 @@ final class NexusAttempt {
     var path = ""
     /// The number of the caller's namespace.
     var namespace: UInt32 = 0
+    /// Its place in the line to another group, which it keeps while no worker takes it.
+    var place = 0
     /// Nobody needs the attempt any more.
     private(set) var isWithdrawn = false
     private(set) var isTaken = false

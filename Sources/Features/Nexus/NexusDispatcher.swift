@@ -115,7 +115,8 @@ final class NexusDispatcher: EffectJob {
     }
 
     private func follow() {
-        let leading = group.isLeader ? group.term.rawValue : 0
+        // A recovered group may not have given up yet what a split has moved.
+        let leading = group.isLeader && group.servesOwnGroup ? group.term.rawValue : 0
         guard leading != term || endpointRevision != engine.endpoints.revision else { return }
         let (isSameTerm, wasLeading) = (leading == term, term > 0)
         (term, endpointRevision) = (leading, engine.endpoints.revision)
@@ -310,8 +311,8 @@ final class NexusDispatcher: EffectJob {
             run: open.position.run, scheduledEventID: max(0, open.position.scheduledEventID), attempt: due.number,
             isCancellation: due.isCancellation, outcome: outcome, callbackNumber: open.position.callbackNumber)
         tasks.propose(.endNexusAttempt(end)) { [self] result in
-            guard case .success = result else {
-                // The handler is not asked again as long as this node can log its answer.
+            guard case .success(let applied) = result, applied != .refused(.moved) else {
+                // The handler is not asked again as long as this node can log its answer, also after an aborted split.
                 _ = group.node.clock.schedule(after: .milliseconds(200)) { [weak self] in
                     self?.finish(open, outcome, completion)
                 }

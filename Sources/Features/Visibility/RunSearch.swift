@@ -49,7 +49,7 @@ struct RunSearch {
         }
         let result = Result { () throws(FilterProblem) in try Condition(filter, stuck: stuck, names.attribute) }
         guard case .success(let condition) = result else { return result }
-        return .success(try tellingPauses(in: condition))
+        return .success(try tellingPauses(in: resolvingShortIDs(in: condition)))
     }
 
     // MARK: - Lists

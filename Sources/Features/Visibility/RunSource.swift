@@ -108,7 +108,7 @@ struct RunPlanner {
         case .column(.runID, .isSet): return nil
         case .column(.runID, let test):
             let rows: SQL =
-                "FROM run_states INDEXED BY states_by_run_id WHERE namespace = \(search.namespace) AND \(test.sql(runID: "run_id"))"
+                "FROM run_states INDEXED BY states_by_run_id WHERE namespace = \(search.namespace) AND \(test.sql("run_id"))"
             return [.init(rows: rows, isOrdered: false)]
         case .column, .wait, .waits, .hasSuccessor: return nil
         case .hasAttribute(let name): return [.init(rows: attributes(name), isOrdered: false, hasRepeats: true)]

@@ -70,8 +70,6 @@ extension Term.Subject {
     fileprivate var sql: SQL {
         switch self {
         case .column(.close, .isSet): return "r.status != 1"
-        case .column(let column, let test) where [.runID, .parentRunID, .rootRunID].contains(column):
-            return test.sql(runID: column.sql)
         case .column(let column, let test): return test.sql(column.sql)
         case .hasSuccessor(let test):
             return test.sql(
@@ -96,22 +94,6 @@ extension Term.Subject {
 }
 
 extension Test {
-    /// As `sql`, for a column of UUIDs. A short run id, such as `1-49`, stands for the UUID of that run.
-    func sql(runID column: SQL) -> SQL {
-        guard case .oneOf(let values) = self else { return sql(column) }
-        let uuids = values.map { value -> SQL in
-            guard case .text(let text) = value, let run = RunID(text), run.group >= .firstWorkflows else {
-                return "\(value)"
-            }
-            // A run that a split has brought has the id of an earlier group.
-            return """
-                coalesce((SELECT run_id FROM run_states WHERE run = \(Int64(clamping: run.index.rawValue))
-                AND \(Int64(clamping: run.group.rawValue)) <= (SELECT "group" FROM head)), '-')
-                """
-        }
-        return "\(column) IN (\(uuids, separator: ", "))"
-    }
-
     /// Binds closer than AND and NOT.
     func sql(_ value: SQL) -> SQL {
         switch self {

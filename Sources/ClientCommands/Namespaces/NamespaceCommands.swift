@@ -204,6 +204,7 @@ package struct NamespaceCommand: ParsableCommand {
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Name
+        @Option(help: "The namespace's id, if a recovery has left two with this name.") var id: String?
         @Flag(name: .shortAndLong, help: "Confirm the deletion. Only a backup brings the workflows back.") var yes =
             false
 
@@ -215,7 +216,12 @@ package struct NamespaceCommand: ParsableCommand {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             // By its id: a repetition of the call must not delete a newer namespace of that name.
-            let view = try await client.namespace(target.name)
+            let request = Temporal.DescribeNamespaceRequest(namespace: id == nil ? target.name : "", id: id ?? "")
+            let view = NamespaceView(try await client.call(request))
+            guard view.name.isExactly(target.name) else {
+                throw ClientFailure(
+                    "the id \(view.id) is that of namespace \(view.name), so nothing is deleted: check --id")
+            }
             try await client.delete(Temporal.DeleteNamespaceRequest(namespaceID: view.id))
             client.report(["name": view.name, "id": view.id], "✓ namespace \(view.name) is deleted")
         }

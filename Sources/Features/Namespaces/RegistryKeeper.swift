@@ -160,7 +160,8 @@ final class RegistryKeeper: GroupService {
             }
             // Only an operator knows which of the two has the workflows that matter.
             group.node.log(
-                .warning, "a recovery has left two namespaces with one name or number: delete one of them by its id",
+                .warning,
+                "a recovery has left two namespaces with one name or number: remove one with 'raftoral namespace delete --id'",
                 [
                     "namespace": "\(claim.name)", "id": "\(claim.id)", "group": "\(claim.groupID)",
                     "other":

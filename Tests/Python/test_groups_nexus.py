@@ -1,6 +1,7 @@
 """Nexus and the registry of namespaces in a cluster with several groups."""
 
 import concurrent.futures
+import shutil
 
 import grpc
 import pytest
@@ -10,7 +11,9 @@ from groups import Groups
 from http_client import send
 from nexus_player import NexusPlayer
 from nodes import Processes, wait_for
+from temporal_player import Player
 from test_nexus import RESULT, SUCCEEDED, connect, start_async, states
+from test_recovery import data
 from url_server import URLServer
 
 Code = grpc.StatusCode
@@ -122,3 +125,35 @@ def test_a_group_that_is_down_gets_results_endpoints_and_deletions_when_it_retur
     assert states(p) == [SUCCEEDED]
     assert p.call("StartNexusOperationExecution", operation_id="o", endpoint="later", service="Shop", operation="order").started
     wait_for("the deletion", lambda: "old" not in listed(p))
+
+
+@pytest.mark.parametrize("lost", [1, 2])
+def test_the_registry_follows_a_group_that_is_recovered_from_an_old_replica(processes, lost):
+    groups = Groups(processes)
+    groups.add("deleted", "twice")
+    [other] = groups[groups.add()]
+    wait_for("group 0 can lose a node", lambda: sum(replica.voter for replica in other.group(0).replicas) == 3)
+    p = Player(other.channel, "registry")
+    before = listed(p)
+    groups[lost][0].end()
+    folder, old = processes.directory / data(groups[lost][0]), processes.directory / "old"
+    shutil.copytree(folder, old)
+    groups.restart(*groups[lost])
+    for name in ("deleted", "twice"):
+        groups.command("namespace", "delete", name, "--yes")
+    groups.command("namespace", "create", "created", "--group", 2)
+    groups.command("namespace", "create", "twice", "--group", 3)
+    after = listed(p)
+    [node] = groups[lost]
+    node.end()
+    shutil.rmtree(folder)
+    old.rename(folder)
+    words = ("cluster", "recover", "--data-dir", folder, "--address", node.address, "--peers", other.address, "--yes")
+    code, out, err = processes.run(*words)
+    assert code == 0, out + err
+    groups.restart(node)
+    kept = [after["default"], after["twice"], after["created"] if lost == 1 else before["deleted"]]
+    p.until(lambda page: {each.namespace_info.id for each in page.namespaces} == {info.id for info in kept}, "ListNamespaces")
+    if lost == 2:
+        groups.command("namespace", "delete", "twice", "--id", before["twice"].id, "--yes")
+    assert groups.owner("twice") == 3

@@ -21,7 +21,7 @@ DEBUG_INFO ?= none
 RELEASE = --static-swift-stdlib -debug-info-format $(DEBUG_INFO) $(UNCHECKED) --jemalloc --no-verifiers
 # No workflow passes through these folders of Sources, so only the program that is distributed waits for their optimization.
 UNOPTIMIZED ?= Generated/OperatorMessages ClientCommands
-dist simulate simulate-speed: UNOPTIMIZED =
+dist simulate simulate-speed simulate-scale: UNOPTIMIZED =
 # These folders are compiled last, mostly one after the other. A cluster to try things does not wait for their optimization,
 # unless `make build` has done it.
 LAST_FOLDERS = Generated/TemporalMessages Generated/EngineMessages Cluster Engine Workflows Features Legacy Web Archive ObjectStores \
@@ -34,7 +34,7 @@ SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter r
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 
 .PHONY: program bench-archive bench-import everything fuzz public-api quick
-.PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-workflows bench-soak bench-tenants bench-chart kills-temporal kills-deploy kills-orders polls-temporal check format proto
+.PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed simulate-scale bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-workflows bench-soak bench-tenants bench-chart kills-temporal kills-deploy kills-orders polls-temporal check format proto
 .PHONY: cluster cluster-stop failover dist packages certs reference clean
 
 help: ## this list

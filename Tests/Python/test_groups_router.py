@@ -1,11 +1,13 @@
 """What a call keeps on its way to another group."""
 
+import audited
 import grpc
 import pytest
 import raftoral_pb2 as pb
 import raftoral_pb2_grpc as rpc
 from groups import Groups
-from nodes import PATIENCE
+from jwt_issuer import Issuer, Key, outcome
+from nodes import PATIENCE, wait_for
 from temporal_player import Player, Refusal, command
 from temporalio.api.enums.v1 import EventType
 
@@ -46,6 +48,27 @@ def test_the_owner_counts_forwarded_calls_for_the_quota(processes):
     rpc.WorkflowServiceStub(groups.entry.channel).SetNamespaceLimits(limits, timeout=PATIENCE)
     player = Player(groups.entry.channel, "order", "shop")
     outcomes = [call.peek() for call in [player.begin("ListSchedules") for _ in range(30)]]
-    refusals = [outcome for outcome in outcomes if isinstance(outcome, Refusal)]
+    refusals = [each for each in outcomes if isinstance(each, Refusal)]
     assert 0 < len(refusals) < len(outcomes)
     assert all("exceeds its quota" in refusal.message and refusal.details for refusal in refusals)
+
+
+def test_a_forwarded_call_keeps_its_caller_and_leaves_one_audit_line(processes, tmp_path, monkeypatch):
+    monkeypatch.setenv("RAFTORAL_TOKEN", "secret-of-root")
+    with Issuer(Key()) as issuer:
+        groups = Groups(processes, 1, "--audit-log", "audit", *issuer.flags, *audited.flags(tmp_path))
+        groups.add("shop")
+        [spare] = groups.spares(1)
+        trail = audited.Trail(tmp_path / "audit", *groups.nodes, spare)
+        ada = Player(audited.caller(spare, "ada").channel, "order", "shop")
+        ada.start()
+        ada.call("TerminateWorkflowExecution", workflow_execution=ada.execution)
+        assert ada.call("GetWorkflowExecutionHistory", execution=ada.execution).history.events[-1].principal.name == "ada"
+        assert [line[1:] for line in trail.brief()] == [("TerminateWorkflowExecution", "OK")]
+
+        tenant = issuer.token(permissions=["shop:admin"])
+        wait_for("the keys", lambda: outcome(spare, tenant, namespace="shop")[0] == "OK")
+        groups.command("namespace", "update", "shop", "--max-calls-per-second", 100)
+        assert "has quotas or limits" in outcome(spare, tenant, "DeleteNamespace", namespace="shop")[1]
+        assert outcome(spare, "secret-of-root", "DeleteNamespace", namespace="shop") == ("OK", "")
+        assert outcome(spare, tenant, namespace="shop")[0] == "NOT_FOUND"

@@ -174,6 +174,24 @@ def test_a_release_survives_new_addresses_a_lost_volume_and_scaling(release):
     assert release.settle()[3] > max(five) and release.raftoral("variable", "get", "color", ordinal=3) == "green"
 
 
+def test_a_second_release_takes_a_namespace_over(release):
+    release.set(replicas=1)
+    release.start(0)
+    release.settle()
+    release.raftoral("workflow", "start", "--type", "fibonacci", "--id", "early", "--input", '{"n":30}', "--wait")
+    # Pod 1 stands for the first pod of the second release.
+    release.set(join={"peers": [f"raftoral-0.{POD_DOMAIN}:5001"]})
+    release.start(1)
+    wait_for("the spare pod is ready", lambda: release[1].probe() or time.sleep(0.3))
+    release.raftoral("group", "split", 1, "--namespace", "default", "--nodes", 2)
+    release.delete(1)
+    release.set(join=release.values["join"] | {"group": 2})
+    release.start(1, 2)
+    wait_for("a further pod is ready", lambda: release[2].probe() or time.sleep(0.3))
+    assert [group["nodeIDs"] for group in json.loads(release.raftoral("group", "list", "--output", "json"))["groups"]] == [[1], [2, 3]]
+    assert "832040" in release.raftoral("workflow", "result", "early")
+
+
 def encoded(data):
     return base64.urlsafe_b64encode(data if isinstance(data, bytes) else json.dumps(data).encode()).decode().rstrip("=")
 
@@ -243,6 +261,7 @@ def test_a_release_is_restored_once_and_then_grows(release):
 
 @pytest.mark.parametrize(("values", "message"), [
     ({"image": {}}, "Set image.repository"),
+    ({"join": {"group": 2}}, "needs join.peers"),
     ({"replicas": 2}, "replicas"),
     ({"tls": {"secrets": "a"}}, "secrets"),
     ({"oidc": {"issuer": ISSUER}}, "need access.secret"),

@@ -44,7 +44,7 @@ def test_the_status_adds_up_all_groups_and_names_one_that_is_down(processes):
 
 def test_a_tenant_sees_only_its_own_namespaces_of_other_groups(processes, tmp_path, monkeypatch):
     (tmp_path / "cluster.token").write_text(os.urandom(32).hex())
-    roles = {"admin": "admin", "tenant": "reader@shop"}
+    roles = {"admin": "admin", "tenant": "reader:shop"}
     lines = [processes.run("token", "create", name, "--role", role, "--save", name)[1] for name, role in roles.items()]
     (tmp_path / "access").write_text("".join(lines))
     flags = ("--access-file", "access", "--cluster-token-file", "cluster.token")

@@ -4,6 +4,7 @@ import hashlib
 import re
 
 import pytest
+from groups import Groups
 from nodes import leader_and_followers, wait_for
 from page_browser import Tab, launch_browser
 from playwright.sync_api import expect
@@ -140,6 +141,25 @@ def test_without_a_majority_the_page_names_the_nodes_to_bring_back(browser, proc
         survivor.end()
         tab.shows(f"{survivor.address} does not answer", "patient")
         expect(tab.page).to_have_title(re.compile("^No answer"))
+
+
+def test_the_page_shows_other_groups_and_outlives_one(browser, processes):
+    groups = Groups(processes)
+    groups.add("shop")
+    [spare], [other] = groups.spares(1), groups[2]
+    for namespace in ("default", "shop"):
+        Player(spare.channel, f"run of {namespace}", namespace).start()
+    with Tab(browser, spare) as tab:
+        tab.open("cluster")
+        tab.shows("Leader", "group 2", within=tab.row(other.address))
+        tab.shows("Spare", within=tab.row(spare.address))
+        tab.open("workflows?ns=shop")
+        tab.shows("run of shop")
+        tab.open("cluster?ns=default")
+        other.end()
+        tab.shows("Group 2 has no majority")
+        tab.open("workflows?ns=default")
+        tab.shows("run of default")
 
 
 def test_the_search_finds_a_run_in_cold_storage(browser, processes):

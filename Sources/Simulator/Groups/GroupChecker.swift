@@ -23,6 +23,7 @@ final class GroupChecker {
     private var splits: [GroupID: SplitState] = [:]
     /// The entry at which each plan froze its namespaces.
     private var freezes: [GroupID: (index: LogIndex, digest: UInt64)] = [:]
+    private var endpointDigests: [GroupID: UInt64] = [:]
     private var newestMilliseconds: [GroupID: Int64] = [:]
     /// Hears of each step of a split and of the node that takes it, in the middle of that node's turn.
     var onStep: (Step, _ plan: GroupID, NodeID) -> Void = { _, _, _ in }
@@ -33,6 +34,10 @@ final class GroupChecker {
     func owner(of name: String) -> GroupID? { owned.filter { $0.value.values.contains(name) }.keys.max() }
 
     func namespaces(of group: GroupID) -> [String] { owned[group]?.values.sorted() ?? [] }
+
+    func hasAllEndpoints(for namespace: String) -> Bool {
+        owner(of: namespace).map { endpointDigests[$0] == endpointDigests[.firstWorkflows] } ?? false
+    }
 
     func hasFrozen(_ plan: GroupID) -> Bool { freezes[plan] != nil }
 
@@ -47,7 +52,7 @@ final class GroupChecker {
         if let split = machine.split, split.phase == .frozen {
             for place in membership.record(of: split.plan)?.namespaces ?? [] { now[place.number] = nil }
         }
-        owned[entry.group] = now
+        (owned[entry.group], endpointDigests[entry.group]) = (now, machine.engine.endpoints.digest)
         if now != before { checkOwners(entry.group) }
         if let split = machine.split, split != splits[entry.group] { observe(split, entry) }
         guard !membership.groups.isEmpty else { return }

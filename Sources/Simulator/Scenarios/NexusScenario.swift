@@ -35,11 +35,7 @@ final class NexusScenario: Scenario {
         ) { [unowned self] _ in
             let target = Temporal.EndpointTarget(
                 variant: .worker(.init(namespace: client.name, taskQueue: client.name)))
-            client.call(
-                TemporalOperatorServicePath.createNexusEndpoint,
-                Temporal.CreateNexusEndpointRequest(spec: .init(name: client.name, target: target)),
-                Temporal.CreateNexusEndpointResponse.self, expects: { $0.code == .alreadyExists }
-            ) { [unowned self] _ in startCaller() }
+            client.createEndpoint(target) { [unowned self] in startCaller() }
         }
     }
 

@@ -16,11 +16,7 @@ final class OperationScenario: Scenario {
 
     func begin() {
         let target = Temporal.EndpointTarget(variant: .worker(.init(namespace: "default", taskQueue: client.name)))
-        client.call(
-            TemporalOperatorServicePath.createNexusEndpoint,
-            Temporal.CreateNexusEndpointRequest(spec: .init(name: client.name, target: target)),
-            Temporal.CreateNexusEndpointResponse.self, expects: { $0.code == .alreadyExists }
-        ) { [unowned self] _ in
+        client.createEndpoint(target) { [unowned self] in
             start { [unowned self] runID in
                 client.expect(Self.rule, "its result", calmSeconds: 10)
                 pollOperations(client.connect())

@@ -22,6 +22,7 @@ enum RegistryScenario {
         script.expectRefusal(
             of: Temporal.UpdateNexusEndpointRequest(id: id, version: 1, spec: script.endpoint(queue: name)),
             with: .failedPrecondition)
+        script.add(script.client.awaitEndpoints)
         script.serveOperations(on: other)
         script.call(script.startOperation(name))
         script.wait(

@@ -160,6 +160,22 @@ final class ScenarioClient {
     /// The data with which a new namespace goes to any group.
     var placement: [String: String] { simulation.groups.map { [namespaceGroupKey: "\($0.anyGroup())"] } ?? [:] }
 
+    /// A change of an endpoint waits only a few seconds for a group that cannot take its copy.
+    func awaitEndpoints(_ next: @escaping () -> Void) {
+        guard simulation.groups != nil, !isCalm, !simulation.checker.groups.hasAllEndpoints(for: defaultNamespace)
+        else {
+            return next()
+        }
+        expect("all groups get the Nexus endpoints", "the copy of its endpoint")
+        after(100) { [unowned self] in awaitEndpoints(next) }
+    }
+
+    /// Creates the endpoint that has the scenario's name.
+    func createEndpoint(_ target: Temporal.EndpointTarget, completion: @escaping () -> Void) {
+        let request = Temporal.CreateNexusEndpointRequest(spec: .init(name: name, target: target))
+        send(request, tolerating: .alreadyExists) { [unowned self] _ in awaitEndpoints(completion) }
+    }
+
     // MARK: - Workflows
 
     func startRequest(_ id: String, queue: String? = nil, input: String = "") -> Temporal.StartWorkflowExecutionRequest

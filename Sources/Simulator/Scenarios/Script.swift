@@ -150,6 +150,7 @@ final class Script: Scenario {
     /// Creates an endpoint whose operations go to the scenario's task queue. Both have the name of the scenario.
     func createEndpoint() {
         call(Temporal.CreateNexusEndpointRequest(spec: self.endpoint(queue: self.name)), repeated: .alreadyExists)
+        add(client.awaitEndpoints)
     }
 
     func endpoint(queue: String) -> Temporal.EndpointSpec {

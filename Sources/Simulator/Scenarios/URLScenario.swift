@@ -25,11 +25,7 @@ final class URLScenario: Scenario {
     func begin() {
         client.simulation.servers[host] = { [unowned self] in serve($0) }
         let target = Temporal.EndpointTarget(variant: .external(.init(url: "http://\(host)")))
-        client.call(
-            TemporalOperatorServicePath.createNexusEndpoint,
-            Temporal.CreateNexusEndpointRequest(spec: .init(name: client.name, target: target)),
-            Temporal.CreateNexusEndpointResponse.self, expects: { $0.code == .alreadyExists }
-        ) { [unowned self] _ in
+        client.createEndpoint(target) { [unowned self] in
             var request = client.startRequest(client.name)
             request.completionCallbacks = [.init(nexus: .init(url: "http://\(host)/ended"))]
             client.start([request]) { [unowned self] in

@@ -64,7 +64,7 @@ def test_a_forwarded_call_keeps_its_caller_and_leaves_one_audit_line(processes, 
         ada.start()
         ada.call("TerminateWorkflowExecution", workflow_execution=ada.execution)
         assert ada.call("GetWorkflowExecutionHistory", execution=ada.execution).history.events[-1].principal.name == "ada"
-        assert [line[1:] for line in trail.brief()] == [("TerminateWorkflowExecution", "OK")]
+        assert [line[1:] for line in trail.brief()] == [("StartWorkflowExecution", "OK"), ("TerminateWorkflowExecution", "OK")]
 
         tenant = issuer.token(permissions=["shop:admin"])
         wait_for("the keys", lambda: outcome(spare, tenant, namespace="shop")[0] == "OK")

@@ -4,6 +4,9 @@ import json
 import signal
 import urllib.request
 
+import grpc
+import raftoral_pb2 as pb
+import raftoral_pb2_grpc as rpc
 from groups import Groups
 from nodes import PATIENCE, free_port, wait_for
 
@@ -18,17 +21,21 @@ def test_ports_metrics_and_the_audit_log_outlast_a_change_of_the_group(processes
         with urllib.request.urlopen(f"http://{address}{path}", timeout=PATIENCE) as answer:
             return answer.read().decode()
 
+    def put(key):
+        with grpc.insecure_channel(clients) as channel:
+            rpc.VariableServiceStub(channel).Put(pb.PutRequest(key=key), timeout=PATIENCE)
+
     def replicas():
         return {line.split('group="')[1].split('"')[0] for line in page(admin, "/metrics").splitlines() if 'group="' in line}
 
-    assert processes.run("namespace", "create", "before", "--address", clients)[0] == 0
+    put("before")
     assert replicas() == {"0"}
     group = groups.split(1, "default", nodes=[node])
     wait_for("the node is ready", lambda: "raftoral_node_ready 1" in page(admin, "/metrics"))
     assert replicas() == {"0", str(group)}
     assert "<html" in page(node.address, "/")
-    assert processes.run("namespace", "create", "after", "--address", clients)[0] == 0
+    put("after")
     node.send(signal.SIGTERM)
     assert node.wait() == 0
     lines = [json.loads(line) for line in audit.read_text().splitlines()]
-    assert [line["outcome"] for line in lines if line["method"].endswith("/RegisterNamespace")] == ["OK", "OK"]
+    assert [line["outcome"] for line in lines if line["method"].endswith("/Put")] == ["OK", "OK"]

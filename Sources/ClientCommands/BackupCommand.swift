@@ -1,6 +1,7 @@
 import ArgumentParser
 import Glibc
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralReactor
 import RaftoralStorage
@@ -11,16 +12,19 @@ package struct BackupCommand: ClientCommand {
         discussion: """
             The file has everything that the cluster had acknowledged before the command began. It comes from the first \
             node of --address that can make it. It is a SQLite database: sqlite3 FILE 'SELECT * FROM workflows' shows \
-            Swift workflows. 'raftoral restore' makes a new cluster from it.
+            Swift workflows. 'raftoral restore' makes a new cluster from it. With several workflow groups the backup is a folder \
+            with one such file for each group, all of one time.
             """)
     @OptionGroup package var options: ClientOptions
-    @Option(help: "The file to write, or - for standard output.", completion: .file()) var out: String
+    @Option(help: "The file or folder to write, or - for standard output.", completion: .file()) var out: String
     @Flag(help: "Replace the file if it exists.") var force = false
+    @Option(help: ArgumentHelp("Only this workflow group, as a file. Default: all groups.", valueName: "id"))
+    var onlyGroup: UInt64?
 
     package init() {}
 
     package func run(_ client: ClusterClient) async throws(ClientFailure) {
-        let writer = BackupWriter(client: client, out: out, force: force)
+        let writer = BackupWriter(client: client, out: out, force: force, group: onlyGroup.map { GroupID($0) })
         if out == "-" { try await writer.stream() } else { try await writer.write() }
     }
 }
@@ -30,18 +34,62 @@ struct BackupWriter {
     let client: ClusterClient
     let out: String
     let force: Bool
+    /// Nil: the whole cluster.
+    var group: GroupID?
 
     private var options: ClientOptions { client.options }
 
     func write() async throws(ClientFailure) {
-        let disk = client.environment.disk
-        if !force, (try? disk.open(out, .readOnly))?.close() != nil {
+        if !force, access(out, F_OK) == 0 {
             throw ClientFailure("\(out) exists\n  • Choose another name, or replace it with --force.")
         }
-        var addresses = options.address.addresses[...]
+        if try await !withNodes(write(from:)) { try await GroupBackups(self).write() }
+    }
+
+    /// Gives `body` the nodes that have all of the backup. Returns false if it needs several groups.
+    private func withNodes(_ body: ([HostPort]) async throws(ClientFailure) -> Void) async throws(ClientFailure) -> Bool
+    {
+        if group == nil {
+            do throws(ClientFailure) {
+                try await body(options.address.addresses)
+                return true
+            } catch {
+                guard error.code == .failedPrecondition else { throw error }
+            }
+        }
+        let state = try await membership()
+        guard group != nil || state.workflowGroups.count == 1 else { return false }
+        try await body(try addresses(of: group ?? .firstWorkflows, in: state))
+        return true
+    }
+
+    func membership() async throws(ClientFailure) -> MembershipState {
+        let plan = try await client.call(PlanBackupRequest())
+        do { return try MembershipState(decoding: plan.membership) } catch {
+            throw ClientFailure(
+                "the membership cannot be read: \(error)\n  • Use the program of the cluster's release.")
+        }
+    }
+
+    /// Those of --address come first.
+    func addresses(of group: GroupID, in state: MembershipState) throws(ClientFailure) -> [HostPort] {
+        guard state.workflowGroups.contains(group) else {
+            throw ClientFailure("there is no workflow group \(group)\n  • 'raftoral group list' lists them.", .notFound)
+        }
+        let (all, given) = (state.members(of: group).compactMap { HostPort($0.address) }, options.address.addresses)
+        guard !all.isEmpty else {
+            throw ClientFailure(
+                "group \(group) awaits its first node\n  • Restore or recover it first, or save another group with --only-group.",
+                .unavailable)
+        }
+        return given.filter { all.contains($0) } + all.filter { !given.contains($0) }
+    }
+
+    private func write(from nodes: [HostPort]) async throws(ClientFailure) {
+        var addresses = nodes[...]
         while true {
             let download = try await begin(at: &addresses, acceptsHeadLast: true)
-            do throws(ClientFailure) { try await save(download) } catch {
+            do throws(ClientFailure) { try await save(download, to: out) } catch {
                 await download.end()
                 // A node may find damage in its store only while it sends the backup.
                 guard error.code != nil, let next = addresses.first else { throw error }
@@ -49,18 +97,22 @@ struct BackupWriter {
                 continue
             }
             await download.end()
-            return Console.answer(options.output, view(download), "✓ \(out): \(summary(download))")
+            return Console.answer(options.output, view(download, file: out), "✓ \(out): \(summary(download))")
         }
     }
 
-    private func save(_ download: BackupDownload) async throws(ClientFailure) {
-        let progress = CopyProgress(at: download.address, environment: try await client.signedInEnvironment())
+    func save(_ download: BackupDownload, to path: String, unless obstacle: () -> ClientFailure? = { nil })
+        async throws(ClientFailure)
+    {
+        let progress = CopyProgress(
+            at: download.address, of: download.group, environment: try await client.signedInEnvironment())
         defer { progress.stop() }
-        let file = try await onDisk { [out, disk = client.environment.disk] () throws(StorageError) in
-            try IncomingFile(out, disk: disk)
+        let file = try await onDisk { [disk = client.environment.disk] () throws(StorageError) in
+            try IncomingFile(path, disk: disk)
         }
         do throws(ClientFailure) {
             while let piece = try await download.next() {
+                if let failure = obstacle() { throw failure }
                 try await onDisk { () throws(StorageError) in
                     try file.append(piece.data)
                     try file.overwrite(piece.head, at: 0)
@@ -80,7 +132,15 @@ struct BackupWriter {
                 "a backup is binary, and standard output is a terminal\n  • Pipe it into a program, or give --out FILE."
             )
         }
-        var addresses = options.address.addresses[...]
+        guard try await withNodes(stream(from:)) else {
+            throw ClientFailure(
+                "the backup of several groups is a folder\n  • Give --out FOLDER, or stream one group with --only-group."
+            )
+        }
+    }
+
+    private func stream(from nodes: [HostPort]) async throws(ClientFailure) {
+        var addresses = nodes[...]
         let download = try await begin(at: &addresses, acceptsHeadLast: false)
         while let piece = try await download.next() {
             // The loop keeps the connection alive while a slow reader blocks the write.
@@ -93,26 +153,27 @@ struct BackupWriter {
                 "\(DiskError(errno: code, "write to", "standard output"))\n  • The backup is incomplete: discard it.")
         }
         await download.end()
-        let json = options.output == .json ? try? EmbeddedJSON.text(of: view(download)) : nil
+        let json = options.output == .json ? try? EmbeddedJSON.text(of: view(download, file: out)) : nil
         Console.error(json ?? "✓ standard output: \(summary(download))")
     }
 
-    private func summary(_ download: BackupDownload) -> String {
-        "\(download.byteCount) bytes, everything up to entry \(download.begun.appliedIndex) of group 1, "
-            + "from node \(download.begun.nodeID) at \(download.address)"
+    func summary(_ download: BackupDownload) -> String {
+        "\(download.byteCount) bytes, everything up to entry \(download.begun.appliedIndex) "
+            + "of group \(download.group ?? .firstWorkflows), from node \(download.begun.nodeID) at \(download.address)"
     }
 
-    private func view(_ download: BackupDownload) -> BackupView {
+    func view(_ download: BackupDownload, file: String) -> BackupView {
         BackupView(
-            file: out, byteCount: download.byteCount, appliedIndex: download.begun.appliedIndex.rawValue,
-            nodeID: download.begun.nodeID.rawValue)
+            file: file, byteCount: download.byteCount, appliedIndex: download.begun.appliedIndex.rawValue,
+            nodeID: download.begun.nodeID.rawValue, group: download.group?.rawValue)
     }
 
-    private struct BackupView: Encodable {
+    struct BackupView: Encodable {
         var file: String
         var byteCount: UInt64
         var appliedIndex: UInt64
         var nodeID: UInt64
+        var group: UInt64?
     }
 
     /// From the first node that makes one. It has all the time that it needs.
@@ -121,21 +182,27 @@ struct BackupWriter {
     {
         var last: ClientFailure?
         while let address = addresses.popFirst() {
-            let progress = CopyProgress(at: address, environment: client.environment)
-            defer { progress.stop() }
             do throws(ClientFailure) {
-                let begun = try await client.call(
-                    BeginBackupRequest(acceptsHeadLast: acceptsHeadLast), at: address, timeout: 86_400)
-                return BackupDownload(begun, from: address, client: client)
+                return try await begin(
+                    BeginBackupRequest(acceptsHeadLast: acceptsHeadLast, groupID: group ?? 0), at: address)
             } catch {
+                if error.code == .failedPrecondition { throw error }
                 last = error
             }
         }
         throw last ?? ClientFailure("no address is given")
     }
 
+    func begin(_ request: BeginBackupRequest, at address: HostPort) async throws(ClientFailure) -> BackupDownload {
+        let group = request.groupID == 0 ? nil : request.groupID
+        let progress = CopyProgress(at: address, of: group, environment: client.environment)
+        defer { progress.stop() }
+        let begun = try await client.call(request, at: address, timeout: 86_400)
+        return BackupDownload(begun, of: group, from: address, client: client)
+    }
+
     /// The loop receives the next pieces meanwhile.
-    private func onDisk<Value: Sendable>(_ body: @escaping @Sendable () throws(StorageError) -> Value)
+    func onDisk<Value: Sendable>(_ body: @escaping @Sendable () throws(StorageError) -> Value)
         async throws(ClientFailure) -> Value
     {
         do throws(StorageError) { return try await client.environment.work.run(body) } catch {

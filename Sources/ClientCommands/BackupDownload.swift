@@ -7,6 +7,8 @@ import RaftoralTransport
 /// Fetches and checks the pieces of a backup that a node has begun, over one connection.
 final class BackupDownload {
     let begun: BeginBackupResponse
+    /// Nil: the whole cluster.
+    let group: GroupID?
     let address: HostPort
     private(set) var byteCount: UInt64 = 0
     private let client: ClusterClient
@@ -15,8 +17,8 @@ final class BackupDownload {
     private var isComplete = false
     private var shownTenth: UInt64?
 
-    init(_ begun: BeginBackupResponse, from address: HostPort, client: ClusterClient) {
-        (self.begun, self.address, self.client) = (begun, address, client)
+    init(_ begun: BeginBackupResponse, of group: GroupID?, from address: HostPort, client: ClusterClient) {
+        (self.begun, self.group, self.address, self.client) = (begun, group, address, client)
     }
 
     /// Returns nil after the last piece. A stream cannot be taken back, so a wrong backup never yields its last piece.
@@ -50,7 +52,7 @@ final class BackupDownload {
         let percent = byteCount * 100 / max(1, begun.byteCount)
         guard !begun.sendsHeadLast, percent / 10 != shownTenth else { return }
         shownTenth = percent / 10
-        Console.error("\(percent) % of \(begun.byteCount) bytes")
+        Console.error("\(percent) % of \(begun.byteCount) bytes" + (group.map { " of group \($0)" } ?? ""))
     }
 
     /// After a broken connection it continues where the last piece ended.

@@ -6,11 +6,13 @@ import RaftoralMessages
 final class CopyProgress {
     private let clock: any Clock
     private let node: NodeClient
+    private let subject: String
     private var timer: (any ScheduledTimer)?
     private var isStopped = false
     private var shownPercent = -1
 
-    init(at address: HostPort, environment: Environment) {
+    init(at address: HostPort, of group: GroupID?, environment: Environment) {
+        subject = group.map { "the node of group \($0)" } ?? "the node"
         clock = environment.clock
         node = NodeClient(
             environment: environment, limits: Limits().wire, target: address,
@@ -45,6 +47,6 @@ final class CopyProgress {
         let percent = Int(min(1, Double(progress.copiedByteCount) / Double(progress.byteCount)) * 100)
         guard percent > shownPercent else { return }
         shownPercent = percent
-        Console.error("the node has read \(percent) % of \(progress.byteCount) bytes")
+        Console.error("\(subject) has read \(percent) % of \(progress.byteCount) bytes")
     }
 }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
 
 extension ClusterCommands {
@@ -12,11 +13,51 @@ extension ClusterCommands {
         @OptionGroup var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            var members = try await client.call(ClusterStatusRequest()).members
-            var comparison = ReplicaComparison()
+            let members = try await client.call(ClusterStatusRequest()).members
+            let groups = Set(members.map(\.group)).ordered()
+            guard groups.contains(where: { $0 != .firstWorkflows }) else {
+                return try report([try await compare(members, of: nil, client)])
+            }
+            var found: [ReplicaComparison] = []
+            for group in groups where group != .spare {
+                found.append(try await compare(members.filter { $0.group == group }, of: group, client))
+            }
+            try report(found)
+        }
+
+        /// Only a node of the group can propose to it.
+        private func begin(_ request: BeginVerifyRequest, at members: [ClusterMember], _ client: ClusterClient)
+            async throws(ClientFailure) -> BeginVerifyResponse
+        {
+            var last = ClientFailure("it has no valid address")
+            for address in members.compactMap({ HostPort($0.address) }) {
+                do throws(ClientFailure) {
+                    return try await client.call(request, at: address, timeout: options.timeout)
+                } catch {
+                    last = error
+                }
+            }
+            throw last
+        }
+
+        /// - Parameter group: nil if all nodes are in group 1.
+        private func compare(_ all: [ClusterMember], of group: GroupID?, _ client: ClusterClient)
+            async throws(ClientFailure) -> ReplicaComparison
+        {
+            var (members, comparison) = (all, ReplicaComparison(group: group?.rawValue))
             var next: LogIndex? = 0
             while let after = next {
-                let begun = try await client.call(BeginVerifyRequest(afterIndex: after))
+                let request = BeginVerifyRequest(afterIndex: after)
+                let begun: BeginVerifyResponse
+                do throws(ClientFailure) {
+                    begun =
+                        group == nil ? try await client.call(request) : try await begin(request, at: members, client)
+                } catch {
+                    // A group that is down does not keep the others from being compared.
+                    guard group != nil, error.exit == .unavailable else { throw error }
+                    comparison.unverified += members.map { .init(nodeID: $0.nodeID.rawValue, reason: error.text) }
+                    break
+                }
                 var parts: [GetChecksumsResponse] = []
                 for member in members {
                     do throws(ClientFailure) {
@@ -32,7 +73,7 @@ extension ClusterCommands {
                 }
                 next = comparison.add(parts).flatMap { $0 > after ? $0 : nil }
             }
-            try report(comparison)
+            return comparison
         }
 
         private func checksums(_ id: UInt64, of member: ClusterMember, _ client: ClusterClient)
@@ -51,7 +92,13 @@ extension ClusterCommands {
             throw ClientFailure("it has not applied and stored the entry in time: see 'raftoral cluster status'")
         }
 
-        private func report(_ found: ReplicaComparison) throws(ClientFailure) {
+        private func report(_ groups: [ReplicaComparison]) throws(ClientFailure) {
+            let found = groups.count == 1 ? groups[0] : ReplicaComparison(sumOf: groups)
+            for same in groups where options.output != .json && same.differenceCount == 0 && same.unverified.isEmpty {
+                let state = same.group.map { "the state of group \($0)" } ?? "the state"
+                let nodes = same.nodeIDs.map(String.init).joined(separator: ", ")
+                Console.out("✓ \(state) is the same on nodes \(nodes): \(same.runCount) runs up to entry \(same.index)")
+            }
             if options.output == .json {
                 Console.json(found)
             } else if !found.differences.isEmpty {
@@ -72,9 +119,6 @@ extension ClusterCommands {
                 throw ClientFailure(([verdict, advice] + missing).joined(separator: "\n"))
             }
             guard missing.isEmpty else { throw ClientFailure(missing.joined(separator: "\n"), .unavailable) }
-            guard options.output != .json else { return }
-            let nodes = found.nodeIDs.map(String.init).joined(separator: ", ")
-            Console.out("✓ the state is the same on nodes \(nodes): \(found.runCount) runs up to entry \(found.index)")
         }
     }
 }
@@ -105,6 +149,17 @@ private struct ReplicaComparison: Encodable {
     var differenceCount = 0
     var differences: [Difference] = []
     var unverified: [Unverified] = []
+    var group: UInt64?
+    var groups: [ReplicaComparison]?
+
+    init(group: UInt64?) { self.group = group }
+
+    init(sumOf all: [ReplicaComparison]) {
+        (groups, index, nodeIDs) = (all, all.first?.index ?? 0, all.flatMap(\.nodeIDs))
+        (differences, unverified) = (all.flatMap(\.differences), all.flatMap(\.unverified))
+        runCount = all.reduce(0) { $0 + $1.runCount }
+        differenceCount = all.reduce(0) { $0 + $1.differenceCount }
+    }
 
     /// Compares the same part of all replicas. Returns the index after which the next part begins; nil after the last one.
     mutating func add(_ parts: [GetChecksumsResponse]) -> LogIndex? {

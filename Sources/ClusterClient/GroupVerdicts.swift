@@ -52,7 +52,7 @@ extension ClusterStatusResponse {
             guard margin(group) < 0 else { continue }
             report.notes.append(
                 lost.isEmpty
-                    ? "Group \(group) awaits its first node: restore or recover it with --peers."
+                    ? "Group \(group) awaits its first node: restore or recover it with --join."
                     : "For group \(group), bring back \(-margin(group)) of these: \(names(lost)). If they are lost for good, see 'raftoral cluster recover'."
             )
         }

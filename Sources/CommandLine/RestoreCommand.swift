@@ -10,35 +10,44 @@ struct RestoreCommand: ParsableCommand {
         commandName: "restore", abstract: "Make a new cluster's first data directory from a backup.",
         discussion: """
             Then start that node as usual, without --bootstrap and --peers, and let any number of others join it. Running \
-            workflows continue. The new cluster has an id of its own, and does not know the nodes of the old one.
+            workflows continue. The new cluster has an id of its own, and does not know the nodes of the old one. Each further \
+            workflow group follows with --group and --join. These flags also bring back a group that a running cluster has lost.
             """)
-    @Option(help: "The file that 'raftoral backup' has written.") var from: String
+    @Option(help: "The file or folder that 'raftoral backup' has written.") var from: String
     @Option(
         name: .customLong("data-dir"), help: "An empty directory, or one that does not exist.", completion: .directory)
     var dataDirectory: String
     @Option(help: "HOST:PORT at which other nodes will reach this one.", transform: HostPort.argument)
     var address: HostPort
     @Flag(help: "Pause all schedules, so that they start nothing until you unpause them.") var pauseSchedules = false
+    @Option(help: ArgumentHelp("The workflow group to take from a folder. Default: 1.", valueName: "id")) var group:
+        UInt64?
+    @OptionGroup var options: RefoundingOptions
 
     func run() throws {
         try OfflineCommand.run { loop throws(NodeError) in
             var pausedCount = 0
+            let refounding = try options.connect(on: loop)
+            defer { refounding?.close() }
             let outcome = try await ClusterRestore.restore(
                 from, into: dataDirectory, address: address, machines: Node.machines { Console.error($0) },
                 disk: FileDisk(),
                 work: loop.work,
-                randomSeed: .random(in: .min ... .max), report: { Console.error($0) },
+                randomSeed: .random(in: .min ... .max), group: group.map { GroupID($0) }, through: refounding,
+                report: { Console.error($0) },
                 amend: { if pauseSchedules { pausedCount = Node.pauseSchedules(in: $0) } })
             let new = outcome.identity
             Console.out(
-                "✓ \(dataDirectory) is node \(new.nodeID) of the new cluster \(new.clusterID), with "
+                "✓ \(dataDirectory) is \(options.title(of: new, in: outcome.membership)), with "
                     + "\(outcome.counts.runs) runs and \(outcome.counts.variables) variables of cluster "
                     + outcome.info.clusterID)
             if pauseSchedules {
                 Console.out("  Schedules paused: \(pausedCount). Let each continue with: raftoral schedule unpause ID")
             }
-            Console.out("  Start it: raftoral --address \(address) --data-dir \(dataDirectory)")
-            Console.out("  Then let others join: raftoral --address … --peers \(address), with empty data directories")
+            options.printNextSteps(for: new, in: outcome.membership, directory: dataDirectory) {
+                "restore --from \((try? FileDisk().list(from)) == nil ? "…" : from) --group \($0)"
+                    + (pauseSchedules ? " --pause-schedules" : "")
+            }
             return nil
         }
     }

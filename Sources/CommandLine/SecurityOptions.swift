@@ -5,31 +5,7 @@ import RaftoralClientCommands
 
 /// How a node proves who it is, and which callers it accepts.
 struct SecurityOptions: ParsableArguments {
-    @Option(help: ArgumentHelp(TLSHelp.certificate), completion: .file()) var tlsCert: String?
-    @Option(help: ArgumentHelp(TLSHelp.key), completion: .file()) var tlsKey: String?
-    @Option(help: ArgumentHelp(TLSHelp.trusted), completion: .file()) var tlsCA: String?
-
-    @Option(
-        help: "Whether clients need certificates of --tls-ca: none, optional or required.",
-        completion: .list(TLSClientAuthentication.names), transform: TLSClientAuthentication.choice)
-    var tlsClientAuth: TLSClientAuthentication = .none
-
-    @Option(
-        help: "PEM file of the certificate for connections between nodes. All nodes need one of --peer-tls-ca.",
-        completion: .file())
-    var peerTLSCert: String?
-
-    @Option(help: "PEM file of the key of --peer-tls-cert.", completion: .file())
-    var peerTLSKey: String?
-
-    @Option(
-        name: .customLong("peer-tls-ca"),
-        help: "PEM file of the CA of nodes. Whoever has a certificate of this CA is accepted as a node.",
-        completion: .file())
-    var peerTLSCA: String?
-
-    @Option(help: "File with a secret that all nodes share, as an alternative to --peer-tls-cert.", completion: .file())
-    var clusterTokenFile: String?
+    @OptionGroup var peers: PeerSecurityOptions
 
     @Option(help: "File with the roles of callers. Default: everybody may do everything.", completion: .file())
     var accessFile: String?
@@ -64,15 +40,7 @@ struct SecurityOptions: ParsableArguments {
     var oidcScope: [String] = []
 
     var files: SecurityFiles {
-        var files = SecurityFiles()
-        files.tlsCertificate = tlsCert
-        files.tlsKey = tlsKey
-        files.tlsCA = tlsCA
-        files.clientAuthentication = tlsClientAuth
-        files.peerCertificate = peerTLSCert
-        files.peerKey = peerTLSKey
-        files.peerCA = peerTLSCA
-        files.clusterToken = clusterTokenFile
+        var files = peers.files
         files.access = accessFile
         files.jwt.issuer = oidcIssuer
         files.jwt.audiences = oidcAudience
@@ -83,6 +51,48 @@ struct SecurityOptions: ParsableArguments {
         files.jwt.clientID = oidcClientID
         files.jwt.clientSecretFile = oidcClientSecretFile
         files.jwt.scopes = oidcScope
+        return files
+    }
+}
+
+/// What a node needs to call other nodes.
+struct PeerSecurityOptions: ParsableArguments {
+    @Option(help: ArgumentHelp(TLSHelp.certificate), completion: .file()) var tlsCert: String?
+    @Option(help: ArgumentHelp(TLSHelp.key), completion: .file()) var tlsKey: String?
+    @Option(help: ArgumentHelp(TLSHelp.trusted), completion: .file()) var tlsCA: String?
+
+    @Option(
+        help: "Whether clients need certificates of --tls-ca: none, optional or required.",
+        completion: .list(TLSClientAuthentication.names), transform: TLSClientAuthentication.choice)
+    var tlsClientAuth: TLSClientAuthentication = .none
+
+    @Option(
+        help: "PEM file of the certificate for connections between nodes. All nodes need one of --peer-tls-ca.",
+        completion: .file())
+    var peerTLSCert: String?
+
+    @Option(help: "PEM file of the key of --peer-tls-cert.", completion: .file())
+    var peerTLSKey: String?
+
+    @Option(
+        name: .customLong("peer-tls-ca"),
+        help: "PEM file of the CA of nodes. Whoever has a certificate of this CA is accepted as a node.",
+        completion: .file())
+    var peerTLSCA: String?
+
+    @Option(help: "File with a secret that all nodes share, as an alternative to --peer-tls-cert.", completion: .file())
+    var clusterTokenFile: String?
+
+    var files: SecurityFiles {
+        var files = SecurityFiles()
+        files.tlsCertificate = tlsCert
+        files.tlsKey = tlsKey
+        files.tlsCA = tlsCA
+        files.clientAuthentication = tlsClientAuth
+        files.peerCertificate = peerTLSCert
+        files.peerKey = peerTLSKey
+        files.peerCA = peerTLSCA
+        files.clusterToken = clusterTokenFile
         return files
     }
 }

@@ -12,8 +12,8 @@ package final class OpenedBackup {
 
     /// Writes to the file through `disk`, and migrates that of an earlier release.
     package init(_ path: String, disk: any Disk, machines: StateMachines) throws {
-        let (state, _) = try BackupFile.read(path, group: .firstWorkflows, schema: machines.schema, disk: disk)
-        guard let machine = machines.make(.firstWorkflows) as? EngineMachine else {
+        let (state, _) = try BackupFile.read(path, group: nil, schema: machines.schema, disk: disk)
+        guard let machine = machines.make(try BackupFile.group(in: state.database)) as? EngineMachine else {
             invariantBroken("the machines are those of a node")
         }
         (database, self.machine) = (state.database, machine)

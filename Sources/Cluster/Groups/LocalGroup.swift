@@ -42,6 +42,7 @@ final class LocalGroup: Group, RoutedGroup {
     var term: Term { raft.core.term }
     var leadingSince: Nanoseconds { raft.leadingSince }
     var milliseconds: Int64 { time.stampMilliseconds(for: raft) }
+    var estimatedMilliseconds: Int64 { max(time.estimatedMilliseconds(for: raft), newestMilliseconds) }
     var appliedIndex: LogIndex { raft.appliedIndex }
     var newestMilliseconds: Int64 { max(raft.newestMilliseconds, raft.machine.newestMilliseconds) }
     var protocolLevel: UInt32 { peers.membership.state.protocolLevel }

@@ -67,6 +67,9 @@ final class RaftGroup {
     var applyEnd = LogIndex(.max)
     /// The entry that was applied last, if it waits for a batch.
     var mark: VerifyMark?
+    /// No entry with a later time is applied for now. `isAtCut` is set when the next entry has one.
+    var cutMilliseconds = Int64.max
+    var isAtCut = false
     /// The split of this group whose new group this node is to found. It applies nothing after that.
     var ownPlan: GroupID?
     /// That split is aborted. The replica is about to be deleted, so it takes no message.
@@ -353,6 +356,10 @@ final class RaftGroup {
             return true
         }
         guard damage == nil, let (payload, applied, isOwn) = open(entry) else { return true }
+        guard applied.timeMilliseconds <= cutMilliseconds else {
+            isAtCut = true
+            return false
+        }
         let sequence = applied.origin.sequence
         if let found = VerifyMark(payload) {
             // Nobody waits for the marks that a start finds in the log.

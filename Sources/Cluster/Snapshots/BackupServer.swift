@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralRouter
 import RaftoralStorage
@@ -24,6 +25,7 @@ final class BackupServer {
     private var isRecording = false
     private var current: Backup?
     private var isMaking = false
+    private var cut: BackupCut?
     private var progress = ImageProgress()
     private var isClosed = false
     /// A backup reads every page, and may be the first to find damage.
@@ -53,6 +55,10 @@ final class BackupServer {
         router.serve { (call, request: BeginBackupRequest) in
             self.begin(request, isCancelled: { call.isCancelled }, completion: { call.complete($0) })
         }
+        router.serve(plan)
+        router.serve { (call, _: ReadMembershipRequest) in
+            self.readMembership(call) { call.respond(ReadMembershipResponse(membership: $0)) }
+        }
         router.serve { (call, _: GetBackupProgressRequest) in
             var made = self.isMaking ? self.progress : ImageProgress()
             if let file = self.current?.file, !file.isMeasured {
@@ -73,28 +79,86 @@ final class BackupServer {
         _ request: BeginBackupRequest, isCancelled: @escaping () -> Bool,
         completion: @escaping Completion<BeginBackupResponse>
     ) {
-        if current?.file.isOutdated == true { drop() }
-        guard !isMaking, current == nil else {
-            return completion(
-                .failure(
-                    GRPCStatus(
-                        code: .resourceExhausted,
-                        message:
-                            "node \(node.id) has a backup for somebody else: try again in a minute, or ask another node"
-                    )))
-        }
+        if let refusal = obstacle(to: request.groupID) { return completion(.failure(refusal)) }
         (isMaking, progress) = (true, ImageProgress())
+        if request.cutMilliseconds != 0 {
+            guard request.groupID != 0, group.protocolLevel >= MembershipMachine.groupsLevel else {
+                return refuse(
+                    GRPCStatus(
+                        .invalidArgument, "cut_milliseconds needs group_id, and a cluster whose upgrade is finished"),
+                    completion)
+            }
+            let reached = BackupCut(of: group, at: request.cutMilliseconds, isCancelled: isCancelled)
+            cut = reached
+            return reached.reach { [weak self] failure in
+                if let failure {
+                    self?.refuse(failure, completion)
+                } else {
+                    self?.make(request, isCancelled, completion)
+                }
+            }
+        }
         // The membership comes second, so that it has every node that has proposed anything in the backup.
         group.readBarrier { [self] result in
             if case .failure(let failure) = result { return refuse(failure.status, completion) }
             membershipGroup.readBarrier { [self] result in
                 if case .failure(let failure) = result { return refuse(failure.status, completion) }
+                if let refusal = lack(of: request.groupID) { return refuse(refusal, completion) }
                 make(request, isCancelled, completion)
             }
         }
     }
 
+    private func plan(_ call: any ServiceCall, _ request: PlanBackupRequest) {
+        guard request.groupID != 0 else {
+            return readMembership(call) { call.respond(PlanBackupResponse(membership: $0)) }
+        }
+        if let refusal = obstacle(to: request.groupID) { return call.fail(refusal) }
+        group.readBarrier { [self] result in
+            if case .failure(let failure) = result { return call.fail(failure) }
+            readMembership(call) { [group] in
+                call.respond(
+                    PlanBackupResponse(
+                        membership: $0, milliseconds: group.estimatedMilliseconds, isLeader: group.isLeader))
+            }
+        }
+    }
+
+    private func readMembership(_ call: any ServiceCall, completion: @escaping ([UInt8]) -> Void) {
+        membershipGroup.readBarrier { [membership] result in
+            if case .failure(let failure) = result { return call.fail(failure) }
+            completion(membership.state.encoded())
+        }
+    }
+
+    private func obstacle(to wanted: GroupID) -> GRPCStatus? {
+        if let refusal = lack(of: wanted) { return refusal }
+        if current?.file.isOutdated == true { drop() }
+        guard isMaking || current != nil else { return nil }
+        return GRPCStatus(
+            .resourceExhausted,
+            "node \(node.id) has a backup for somebody else: try again in a minute, or ask another node")
+    }
+
+    /// A client that knows no groups must not take the backup of one for that of the cluster.
+    /// - Parameter wanted: 0 for the whole cluster.
+    private func lack(of wanted: GroupID) -> GRPCStatus? {
+        if wanted != 0 {
+            if wanted == group.id, group.servesOwnGroup { return nil }
+            return GRPCStatus(.unavailable, "node \(node.id) does not serve group \(wanted): ask a node of that group")
+        }
+        if group.servesOwnGroup, membership.state.workflowGroups == [group.id],
+            group.raft.machine.split?.phase != .committed
+        {
+            return nil
+        }
+        return GRPCStatus(
+            .failedPrecondition,
+            "node \(node.id) does not have all workflows of the cluster: use 'raftoral backup' of the node's release")
+    }
+
     private func refuse(_ status: GRPCStatus, _ completion: Completion<BeginBackupResponse>) {
+        cut.take()?.release()
         isMaking = false
         completion(.failure(status))
     }
@@ -111,10 +175,20 @@ final class BackupServer {
         let info = BackupInfo(
             clusterID: node.clusterID, node: node.id, program: Version.text,
             createdMilliseconds: node.clock.wallMilliseconds, directory: membership.state.encoded())
+        var (isPinned, refusal) = (false, GRPCStatus?.none)
         let image = ImageMaking(
             stores: stores, group: group.id, path: path, backup: info, acceptsHeadLast: request.acceptsHeadLast,
-            isCancelled: isCancelled, progress: { [weak self] in self?.progress = $0 })
+            isCancelled: isCancelled,
+            progress: { [weak self] made in
+                // A split may have taken namespaces away while the store was written.
+                if !isPinned { refusal = self?.lack(of: request.groupID) }
+                isPinned = true
+                self?.cut?.release()
+                self?.progress = made
+            })
         image.start { [weak self] result in
+            let reached = self?.cut.take()
+            reached?.release()
             guard let self, !isClosed, !isCancelled() else {
                 self?.isMaking = false
                 try? result.get().file.remove()
@@ -128,6 +202,11 @@ final class BackupServer {
                 onFailure(error)
             case .success(let made):
                 let file = made.file
+                if let reached, reached.index != made.head.metadata.index { refusal = reached.missed }
+                if let refusal {
+                    file.remove()
+                    return completion(.failure(refusal))
+                }
                 (file.pieceByteCountMax, file.bytesPerSecondMax) = (
                     limits.backupPieceByteCount, limits.backupBytesPerSecondMax
                 )
@@ -223,6 +302,7 @@ final class BackupServer {
 
     func close() {
         isClosed = true
+        cut.take()?.release()
         drop()
     }
 }

@@ -84,28 +84,49 @@ public final class ClusterRecovery {
     public func carryOut(
         address: HostPort, disk: any Disk, work: any Work, randomSeed: UInt64
     ) async throws(NodeError) -> NodeIdentity {
+        try await carryOut(address: address, through: nil, disk: disk, work: work, randomSeed: randomSeed).identity
+    }
+
+    /// With `refounding`, the node becomes the only member of its workflow group in that cluster instead.
+    package func carryOut(
+        address: HostPort, through refounding: Refounding?, disk: any Disk, work: any Work, randomSeed: UInt64
+    ) async throws(NodeError) -> (identity: NodeIdentity, membership: MembershipState) {
         var random = SeededRandom(seed: randomSeed)
-        // The log of the membership may end before the join of a node whose proposals another group remembers.
-        var old = membership.state
-        old.removedNodeIDs += recovered.map(\.configuration).flatMap { $0.voters + $0.votersOutgoing + $0.learners }
-        guard let (new, state) = NewCluster.successor(of: old, address: address, &random) else {
-            throw .cannotRecover(directory: report.directory, reason: "all node ids are spent")
+        let replica = try ownReplica(isJoining: refounding != nil)
+        if let refounding { _ = try Refounding.origin(of: replica, in: try await refounding.membership()) }
+        // A running cluster is changed only when the data is known to be readable.
+        let next = try onStorage { () throws(StorageError) in try dataDirectory.prepareNextData() }
+        for group in recovered { try carryEvictedRows(of: group, to: next, disk: disk) }
+        let (new, index, state) = try await replica.found(at: address, through: refounding, &random) {
+            .cannotRecover(directory: report.directory, reason: $0)
         }
         let cluster = NewCluster(
             identity: new,
-            groups: recovered.map { group in
+            groups: recovered.filter { $0.group != .membership || refounding == nil }.map { group in
                 NewCluster.Group(
                     id: group.group,
                     position: LogPoint(
-                        index: group.last.index + 1, term: max(group.last.term, group.hardState.term) + 1),
+                        index: group.group == .membership ? group.last.index + 1 : index,
+                        term: max(group.last.term, group.hardState.term) + 1),
                     digest: group.digest,
                     machine: group.group == .membership ? MembershipMachine(state) : group.machine)
             })
-        let next = try onStorage { () throws(StorageError) in try dataDirectory.prepareNextData() }
-        for group in recovered { try carryEvictedRows(of: group, to: next, disk: disk) }
         try await cluster.write(to: next, schema: schema, disk: disk, work: work, limits: limits)
         try onStorage { () throws(StorageError) in try dataDirectory.use(next, as: new) }
-        return new
+        return (new, state)
+    }
+
+    private func ownReplica(isJoining: Bool) throws(NodeError) -> Refounding.Replica {
+        let own = recovered.first { $0.group != .membership }
+        // A spare node may have the newest membership, so it can begin a cluster that awaits all groups.
+        if own?.last.index ?? 0 == 0, isJoining || own != nil && !membership.isUndivided {
+            throw .cannotRecover(directory: report.directory, reason: "it has no data of a workflow group")
+        }
+        // The log of the membership may end before the join of a node whose proposals another group remembers.
+        var old = membership.state
+        old.removedNodeIDs += recovered.map(\.configuration).flatMap { $0.voters + $0.votersOutgoing + $0.learners }
+        return Refounding.Replica(
+            group: own?.group ?? .spare, last: own?.last.index ?? 0, split: own?.machine.split, membership: old)
     }
 
     /// They are in no machine, only in the state store.

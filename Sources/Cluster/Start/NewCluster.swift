@@ -1,9 +1,9 @@
 import RaftoralBase
-import RaftoralMessages
 import RaftoralRaft
 import RaftoralStorage
 
-/// A cluster of one node that continues from a state which another cluster had: what a recovery and a restore make.
+/// A cluster of one node that continues from a state which another cluster had: what a recovery and a restore make. Without
+/// group 0, it is the first node of one group in a cluster that runs.
 struct NewCluster {
     struct Group {
         var id: GroupID
@@ -16,13 +16,13 @@ struct NewCluster {
     var identity: NodeIdentity
     var groups: [Group]
 
-    /// Who the one node is, and the directory of its cluster. Nil when all node ids are spent.
-    static func successor(
-        of old: MembershipState, address: HostPort, _ random: inout SeededRandom
-    ) -> (NodeIdentity, MembershipState)? {
-        let member = MembershipRecord(address: address.description)
-        return Succession.membership(after: old, of: [member], &random).map {
-            (NodeIdentity($0.members[0], of: $0), $0)
+    /// An unused directory belongs to no node until all is written, so the command can be repeated after a crash.
+    func prepare(_ directory: DataDirectory) throws(NodeError) -> DataDirectory.NextData {
+        var nobody = identity
+        nobody.groups = []
+        return try onStorage { () throws(StorageError) in
+            try directory.saveIdentity(nobody)
+            return try directory.prepareNextData()
         }
     }
 

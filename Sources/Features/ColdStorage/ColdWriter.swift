@@ -35,7 +35,7 @@ final class ColdWriter {
     }
 
     private var now: Nanoseconds { group.node.clock.now }
-    private var leads: Bool { group.node.phase == .running && group.isLeader }
+    private var leads: Bool { group.node.phase == .running && group.isLeader && group.servesOwnGroup }
 
     func failure(of number: Namespace.Number) -> String? {
         turns[number]?.failure ?? (failedCheck?.namespace == number ? failedCheck?.reason : nil)

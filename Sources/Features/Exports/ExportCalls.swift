@@ -62,8 +62,12 @@ package struct ExportCalls: FeatureCalls {
         throws
         -> ExportRunsResponse
     {
-        guard let namespace = engine.namespaces[request.namespaceName] else {
-            let names = engine.namespaces.all.prefix(20).map(\.name).joined(separator: ", ")
+        // In the pause of a split, both sides have the namespaces that move.
+        let present = engine.namespaces.held.filter {
+            $0.isOwned || engine.split?.namespaces.contains($0.number) == true
+        }
+        guard let namespace = present.first(where: { $0.name.isExactly(request.namespaceName) }) else {
+            let names = present.prefix(20).map(\.name).joined(separator: ", ")
             throw GRPCStatus(
                 .notFound, "it has no namespace '\(request.namespace)': give --from-namespace one of \(names)")
         }

@@ -38,7 +38,7 @@ final class ImportFinisher: GroupService {
             try TransferRows.held(
                 in: number, stages: stages, holder: id, after: last, count: Self.finishedRunCountMax, database)
         } completion: { [self] result in
-            guard let rows = try? result.get(), group.isLeader, !namespace.isDeleted, !rows.isEmpty || last == 0 else {
+            guard let rows = try? result.get(), group.isLeader, namespace.isOwned, !rows.isEmpty || last == 0 else {
                 busy.remove(number)
                 return
             }
@@ -53,7 +53,7 @@ final class ImportFinisher: GroupService {
                     ? .releaseRun(execution: row.execution, importID: id)
                     : .discardRun(execution: row.execution, importID: id)
                 group.propose(command, in: namespace.name) { [self] result in
-                    if case .success(.refused(let rejection)) = result {
+                    if case .success(.refused(let rejection)) = result, namespace.isOwned {
                         group.node.log(
                             .warning, "an import cannot release or delete a run",
                             [

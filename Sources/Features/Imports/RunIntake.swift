@@ -65,6 +65,7 @@ final class RunIntake: GroupService {
         guard let (call, runs) = take(request.runs, request.uploadID, in: request.namespace, for: call) else { return }
         let name = request.namespaceName
         workflows.read(for: call) { [self] engine in
+            guard !engine.hasMoved(name) else { return call.failAsMoved() }
             let (namespace, number) = (engine.namespaces[name], engine.namespaces[name]?.number)
             let quota = namespace?.reachedQuota().flatMap { namespace?.explanation(of: $0) }.map {
                 "\($0.cause) \($0.remedy)"

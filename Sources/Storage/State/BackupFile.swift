@@ -121,8 +121,9 @@ public enum BackupFile {
     }
 
     /// Opens a backup, checked to the last page. The caller closes its database. The file may be written to. Blocks.
+    /// - Parameter group: nil takes the file of any group.
     package static func read(
-        _ path: String, group: GroupID, schema: StateSchema, disk: any Disk
+        _ path: String, group: GroupID?, schema: StateSchema, disk: any Disk
     ) throws(StorageError) -> (state: StoredState, info: BackupInfo) {
         let database = try StateDatabase(path, disk: disk, cacheByteCount: cacheByteCount)
         let isBackup = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = 'backup'"
@@ -136,10 +137,11 @@ public enum BackupFile {
         try schema.prepare(database)
         try database.refuseShortened(disk)
         try check(database)
+        let wanted = if let group { group } else { try Self.group(in: database) }
         let about = try database.statement("SELECT cluster_id, node, program, created_ms, directory FROM backup")
         try about.bind([])
         defer { about.reset() }
-        guard try about.step(), let state = try StateRows(database: database, schema: schema).load(group: group) else {
+        guard try about.step(), let state = try StateRows(database: database, schema: schema).load(group: wanted) else {
             throw .damaged(file: path, offset: 0, reason: "the backup was not completed")
         }
         return (
@@ -148,6 +150,14 @@ public enum BackupFile {
                 clusterID: about.text(0), node: NodeID(about.number(1)), program: about.text(2),
                 createdMilliseconds: about.integer(3), directory: about.bytes(4))
         )
+    }
+
+    package static func group(in database: StateDatabase) throws(StorageError) -> GroupID {
+        let found = GroupID(UInt64(bitPattern: try database.number("SELECT coalesce(max(\"group\"), 1) FROM head")))
+        guard found != .membership, found != .spare else {
+            throw .damaged(file: database.path, offset: 0, reason: "it holds no group of workflows")
+        }
+        return found
     }
 
     private static func leaveEvictedRows(in path: String, _ schema: StateSchema, _ disk: any Disk) throws(StorageError)

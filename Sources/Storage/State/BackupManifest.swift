@@ -90,10 +90,14 @@ package struct BackupManifest: Equatable, Sendable {
 
     // MARK: - Reading
 
+    package static func exists(in folder: String, disk: any Disk) -> Bool {
+        (try? disk.list(folder))?.contains(File.name) == true
+    }
+
     /// Returns nil unless the path is a folder with a manifest.
     package static func load(from folder: String, disk: any Disk) throws(StorageError) -> BackupManifest? {
         let file = File(directory: folder, disk: disk)
-        guard (try? disk.list(folder)) != nil, let content = try file.load() else { return nil }
+        guard exists(in: folder, disk: disk), let content = try file.load() else { return nil }
         do throws(MalformedBytes) {
             var reader = ByteReader(content)
             var manifest = BackupManifest(

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralStorage
 import RaftoralTransport
@@ -39,8 +40,8 @@ final class RunSupply: @unchecked Sendable {
         guard selection.query.isEmpty || selection.workflowID.isEmpty else {
             throw TransferFailure("give --query or --workflow-id, not both")
         }
-        if Self.isDatabase(path, disk) {
-            (manifest, next) = (nil, try Self.backup(selection, openBackup))
+        if Self.isDatabase(path, disk) || BackupManifest.exists(in: path, disk: disk) {
+            (manifest, next) = (nil, try Self.backup(selection, disk, openBackup))
             return
         }
         guard selection.query.isEmpty else {
@@ -62,7 +63,30 @@ final class RunSupply: @unchecked Sendable {
         return start == magic
     }
 
-    private static func backup(_ selection: FileSelection, _ open: BackupOpener) throws -> () throws ->
+    /// Finds the file of the namespace's group. While a split ends, the higher of two groups has the newer runs.
+    private static func open(
+        _ selection: FileSelection, _ disk: any Disk, _ opener: BackupOpener, first request: ExportRunsRequest?
+    ) throws -> (read: (ExportRunsRequest) throws -> ExportRunsResponse, first: ExportRunsResponse?) {
+        guard let manifest = try BackupManifest.load(from: selection.path, disk: disk) else {
+            let read = try opener(selection.path)
+            return (read, try request.map(read))
+        }
+        let likely = try MembershipState(decoding: manifest.directory).group(ofNamespace: selection.namespace)
+        let groups = manifest.parts.map(\.group).ordered { $0 > $1 }
+        // Group 1 is also the hint for a name that the manifest does not know.
+        let hinted = groups.filter { $0 == likely && $0 != .firstWorkflows }
+        for group in hinted + groups.filter({ !hinted.contains($0) }) {
+            let read = try opener(manifest.file(of: group, in: selection.path, disk: disk))
+            do { return (read, try request.map(read)) } catch {
+                guard (error as? GRPCStatus)?.code == .notFound else { throw error }
+            }
+        }
+        throw GRPCStatus(
+            .notFound, "none of its groups has the namespace '\(selection.namespace)': check --from-namespace")
+    }
+
+    private static func backup(_ selection: FileSelection, _ disk: any Disk, _ opener: BackupOpener) throws -> () throws
+        ->
         ExportRunsResponse?
     {
         func explained<Value>(_ body: () throws -> Value) throws -> Value {
@@ -78,10 +102,10 @@ final class RunSupply: @unchecked Sendable {
                     "cannot import from the backup \(selection.path): \(reason)")
             }
         }
-        let read = try explained { try open(selection.path) }
         var pages = ExportPages(namespace: selection.namespace, query: selection.filter, scope: .families)
         // A wrong namespace or query must fail before the import begins.
-        var first = try explained { try pages.request.map(read) }
+        let (read, firstPage) = try explained { try Self.open(selection, disk, opener, first: pages.request) }
+        var first = firstPage
         return {
             guard let answer = try first.take() ?? explained({ try pages.request.map(read) }) else { return nil }
             var page = pages.take(answer)

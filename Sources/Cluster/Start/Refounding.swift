@@ -1,0 +1,179 @@
+import RaftoralBase
+import RaftoralClusterClient
+import RaftoralMessages
+import RaftoralProtobuf
+import RaftoralRaft
+import RaftoralStorage
+import RaftoralTransport
+
+/// Brings the data of one workflow group to a running cluster that has lost that group, or awaits it. Group 0 gives the node a new id as
+/// the group's only member. A repetition replaces the node of the attempt before. Confined to one loop.
+package final class Refounding {
+    /// What a backup or a survivor has of a group.
+    struct Replica {
+        var group: GroupID
+        var last: LogIndex
+        var split: SplitState?
+        /// As the data has it, with all nodes that may have proposed to the group.
+        var membership: MembershipState
+        /// Of a backup of several groups.
+        var origin: String?
+    }
+
+    /// Asked before the cluster removes these members of the group, whose later writes are then lost.
+    package var confirm: (GroupID, [MembershipRecord]) -> Bool = { _, _ in true }
+
+    /// No group takes so many entries between two recoveries.
+    private static let indexGapBitCount: UInt64 = 36
+
+    private let channel: ClusterChannel
+    private let timeout: Nanoseconds
+    private let environment: Environment
+    private let limits: Limits
+
+    /// - Parameter environment: with the credentials of a node.
+    package init(peers: [HostPort], environment: Environment, limits: Limits = Limits()) {
+        (self.environment, self.limits) = (environment, limits)
+        var limits = limits
+        limits.client.retryMilliseconds = limits.node.proposalTimeoutMilliseconds
+        timeout = .milliseconds(3 * limits.node.proposalTimeoutMilliseconds)
+        channel = ClusterChannel(peers: peers, environment: environment, limits: limits)
+    }
+
+    package func close() { channel.close() }
+
+    /// Returns the node, the index after which its log begins, and the cluster with it.
+    func join(with replica: Replica, at address: HostPort, _ random: inout SeededRandom) async throws(NodeError)
+        -> (identity: NodeIdentity, index: LogIndex, membership: MembershipState)
+    {
+        let (before, group, old) = (try await membership(), replica.group, replica.membership)
+        let origin = try Self.origin(of: replica, in: before)
+        let former = before.members(of: group).filter { $0.protocolLevel > 0 }
+        guard former.isEmpty || confirm(group, former) else {
+            throw .explained("Not confirmed: the cluster was not changed.", remedies: ["--yes confirms it."])
+        }
+        let answer = try await call(
+            JoinRequest(
+                address: address.description, requestID: makeClusterID(&random),
+                highestKnownNodeID: old.removedNodeIDs.reduce(old.highestNodeID, max),
+                protocolLevel: Version.protocolLevel, groupID: group, refoundsGroup: true, origin: origin), kind: .write
+        )
+        let identity = NodeIdentity(
+            clusterID: answer.clusterID, nodeID: answer.nodeID, incarnation: 0, advertisedAddress: address.description,
+            groups: [.membership, group])
+        let after = try await membership()
+        // The archive and the ids of runs may have any index that the lost replicas had. Each recovery removes a node, so this rises.
+        let floor =
+            before.record(of: group)?.phase == .awaited
+            ? 0 : UInt64(after.removedNodeIDs.count) << Self.indexGapBitCount
+        return (identity, max(replica.last + 1, LogIndex(floor)), after)
+    }
+
+    /// Makes the first node of a group of which nothing is left, so that backups and the archive can continue. The registry then
+    /// forgets the group's namespaces.
+    package func foundEmpty(_ group: GroupID, in path: String, at address: HostPort, machines: StateMachines)
+        async throws(NodeError) -> (identity: NodeIdentity, membership: MembershipState)
+    {
+        let directory = try onStorage { () throws(StorageError) in try DataDirectory.open(path, disk: environment.disk) }
+        defer { directory.close() }
+        if let identity = directory.identity, !identity.groups.isEmpty {
+            throw .explained("\(path) holds node \(identity.nodeID).", remedies: ["Give an empty --data-dir, or leave --empty-group out."])
+        }
+        var random = SeededRandom(seed: environment.randomSeed)
+        let known = try await membership()
+        let replica = Replica(group: group, last: 0, membership: known, origin: known.record(of: group)?.origin)
+        let (identity, index, cluster) = try await join(with: replica, at: address, &random)
+        let machine = machines.makeWithDefaults(group)
+        machine.begin(level: known.protocolLevel, milliseconds: environment.clock.wallMilliseconds, random: &random)
+        let new = NewCluster(
+            identity: identity, groups: [.init(id: group, position: LogPoint(index: index, term: 1), digest: 0, machine: machine)])
+        let next = try new.prepare(directory)
+        try await new.write(to: next, schema: machines.schema, disk: environment.disk, work: environment.work, limits: limits)
+        try onStorage { () throws(StorageError) in try directory.use(next, as: identity) }
+        return (identity, cluster)
+    }
+
+    /// The name under which the cluster takes this data.
+    static func origin(of replica: Replica, in cluster: MembershipState) throws(NodeError) -> String {
+        let (group, names) = (replica.group, [replica.origin, replica.membership.clusterID].compactMap { $0 })
+        let refusal = "The cluster cannot take this data of group \(group): "
+        guard let origin = names.first(where: { cluster.obstacle(toRefounding: group, from: $0) == nil }) else {
+            throw .explained(
+                refusal + (cluster.obstacle(toRefounding: group, from: names[0]) ?? "") + ".",
+                remedies: ["'raftoral group list' shows the groups of the cluster at --join."])
+        }
+        guard replica.membership.protocolLevel >= MembershipMachine.groupsLevel else {
+            throw .explained(
+                refusal + "it is from before the upgrade to protocol level \(MembershipMachine.groupsLevel).",
+                remedies: ["Use newer data, or make a new cluster of it without --join."])
+        }
+        guard let split = replica.split else { return origin }
+        // Otherwise the namespaces of that split would have no owner, or two.
+        guard let plan = cluster.record(of: split.plan),
+            split.phase == .frozen || plan.exists == (split.phase == .committed)
+        else {
+            throw .explained(
+                refusal + "it knows more of the split into group \(split.plan) than the cluster does.",
+                remedies: ["Make the new cluster again, from the survivor with the newest entry of group 0."])
+        }
+        return origin
+    }
+
+    func membership() async throws(NodeError) -> MembershipState {
+        let answer = try await call(ReadMembershipRequest(), kind: .read)
+        do { return try MembershipState(decoding: answer.membership) } catch {
+            throw .joinRefused(reason: "its membership cannot be read: \(error)")
+        }
+    }
+
+    private func call<Request: MethodRequest>(_ request: Request, kind: CallKind) async throws(NodeError)
+        -> Request.Answer
+    {
+        do throws(GRPCStatus) {
+            return try await channel.call(
+                Request.methodPath, request, Request.Answer.self, kind: kind, timeout: timeout)
+        } catch {
+            throw .explained(
+                "The cluster at --join did not take the group: \(error.message)",
+                remedies: error.code == .failedPrecondition
+                    ? ["'raftoral group list' shows the state of each group."]
+                    : [
+                        "Give the TLS flags and the --cluster-token-file of a node, if the cluster has them.",
+                        "Check with 'raftoral cluster status' that group 0 has a leader, then repeat the command.",
+                    ])
+        }
+    }
+}
+
+extension Refounding.Replica {
+    /// The membership from which a new cluster continues; nil if this is only a copy for a split that is not known to be committed.
+    /// A node's workflow group may be ahead of its group 0.
+    var decidedMembership: MembershipState? {
+        var state = membership
+        if let split {
+            var plan =
+                state.record(of: split.plan) ?? GroupRecord(groupID: split.plan, phase: .planned, sourceGroupID: group)
+            if plan.phase == .planned, split.phase == .committed { plan.phase = .serving }
+            state.setRecord(plan)
+        }
+        return group == .spare || state.workflowGroups.contains(group) ? state : nil
+    }
+
+    /// Makes the first node of a new cluster, or else of its group in the cluster of `refounding`.
+    /// - Parameter refusal: makes the error of a reason.
+    func found(
+        at address: HostPort, through refounding: Refounding?, _ random: inout SeededRandom,
+        refusal: (String) -> NodeError
+    ) async throws(NodeError) -> (identity: NodeIdentity, index: LogIndex, membership: MembershipState) {
+        if let refounding { return try await refounding.join(with: self, at: address, &random) }
+        guard let old = decidedMembership else {
+            throw refusal("it has only a copy for a split, and does not know that group \(group) came to exist")
+        }
+        var member = MembershipRecord(address: address.description)
+        member.group = group
+        guard let new = Succession.membership(after: old, of: [member], origin: origin, &random) else {
+            throw refusal("all node ids are spent")
+        }
+        return (NodeIdentity(new.members[0], of: new), last + 1, new)
+    }
+}

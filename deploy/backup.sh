@@ -8,5 +8,7 @@ umask 077
 new=raftoral-$(date -u +%Y%m%dT%H%M%SZ).sqlite
 raftoral backup --out "$1/$new"
 cd "$1"
+# With several groups a backup is a folder. One without a manifest was interrupted, and does not count.
 # The new one stays, even if the clock was ahead when others were made.
-find . -maxdepth 1 -type f -regex '\./raftoral-[0-9]*T[0-9]*Z\.sqlite' ! -name "$new" | sort -r | tail -n "+$2" | xargs -r rm -v
+find . -maxdepth 1 -regex '\./raftoral-[0-9]*T[0-9]*Z\.sqlite' ! -name "$new" \( -type f -o -exec test -f {}/manifest \; \) -print |
+    sort -r | tail -n "+$2" | xargs -r rm -rv

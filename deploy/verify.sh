@@ -21,6 +21,10 @@ fi
 # The two copies of --deep may be on the node's disk, and must leave it the space for an image.
 work=${TMPDIR:-/var/tmp} needed=0
 [ ! -d "$state" ] || needed=$((3 * $(du -sm --apparent-size "$state" | cut -f 1)))
+# Another group may be larger than this node's.
+for bytes in $(raftoral archive list -o json "$@" | grep -o '"imageByteCount" *: *[0-9]*' | tr -dc '0-9\n'); do
+    [ $((3 * bytes / 1048576)) -le "$needed" ] || needed=$((3 * bytes / 1048576))
+done
 [ "$(df -m --output=avail "$work" | tail -n 1)" -lt "$needed" ] || exec raftoral archive verify --deep "$@"
 raftoral archive verify "$@"
 echo "The log was not replayed: that needs $needed MiB in $work. Free them, or verify on another machine." >&2

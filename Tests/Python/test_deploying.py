@@ -91,6 +91,10 @@ def test_old_backups_go_only_after_a_new_one(processes):
     names = ["by-hand.sqlite", *(f"raftoral-{year}0101T000000Z.sqlite" for year in (2001, 2002, 2999))]
     for name in names:
         (folder / name).touch()
+    # That of several groups is a folder.
+    (folder / names[1]).unlink()
+    (folder / names[1]).mkdir()
+    (folder / names[1] / "manifest").touch()
 
     def backup(address, count):
         environment = os.environ | {"PATH": f"{processes.program.parent}:{os.environ['PATH']}", "RAFTORAL_ADDRESS": address}

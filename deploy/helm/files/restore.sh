@@ -1,9 +1,9 @@
 #!/bin/sh
 # Makes /data/node from a backup, or else from an archive. It runs at each start of the pod, and may be interrupted.
-#   restore.sh ADDRESS FILE [FLAGS OF 'raftoral archive extract']
-set -eu
-address=$1 file=$2
-shift 2
+#   restore.sh ADDRESS FILE "FLAGS OF 'raftoral restore'" [FLAGS OF 'raftoral archive extract']
+set -euf
+address=$1 file=$2 joining=$3
+shift 3
 origin="$file$*"
 
 if [ -e /data/node ]; then
@@ -17,7 +17,8 @@ if [ -z "$file" ]; then
     file=/data/restoring/extract.sqlite
     raftoral archive extract "$@" --out "$file"
 fi
-raftoral restore --from "$file" --data-dir /data/restoring/node --address "$address"
+# shellcheck disable=SC2086
+raftoral restore --from "$file" --data-dir /data/restoring/node --address "$address" $joining
 printf '%s\n' "$origin" >/data/restored-from
 sync /data/restored-from
 mv /data/restoring/node /data/node

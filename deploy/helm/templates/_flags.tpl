@@ -16,6 +16,14 @@
 {{- end }}
 {{- end }}
 
+{{/* A further group calls the cluster of the first release, as a node does. */}}
+{{- define "raftoral.restoreFlags" -}}
+{{- if .Values.join.peers }} --yes --group={{ .Values.join.group }} --join={{ join "," .Values.join.peers }}
+{{- if .Values.tls.secret }} --tls-cert=/etc/raftoral/tls/tls.crt --tls-key=/etc/raftoral/tls/tls.key --tls-ca=/etc/raftoral/tls/ca.crt{{ end }}
+{{- if .Values.access.secret }} --cluster-token-file=/etc/raftoral/access/cluster.token{{ end }}
+{{- end }}
+{{- end }}
+
 {{- define "raftoral.serve" -}}
 {{- $any := ternary "[::]" "0.0.0.0" .Values.ipv6 -}}
 {{- $name := include "raftoral.name" . -}}

@@ -53,6 +53,7 @@ spec:
             - restore.sh
             - {{ include "raftoral.ownAddress" $ }}
             - {{ .file | default "" | quote }}
+            - {{ include "raftoral.restoreFlags" $ | trim | quote }}
             {{- if .archive }}
             {{- include "raftoral.flags" (dict "archive" .archive "at" .at) | trim | nindent 12 }}
             {{- include "raftoral.archiveKeyFlags" $.Values.archive | trim | nindent 12 }}

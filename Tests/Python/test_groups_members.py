@@ -1,12 +1,14 @@
 """Nodes join, leave and lose their disks in a cluster of several groups."""
 
 import shutil
+import signal
 
 import groups_pb2 as pb
 import groups_pb2_grpc as rpc
 import pytest
 from groups import Groups, listed
 from nodes import PATIENCE, failure, wait_for
+from raftoral_pb2 import ClusterStatusRequest
 from test_damage import data, flip
 
 pytestmark = pytest.mark.long
@@ -99,3 +101,43 @@ def test_requests_for_groups_are_checked_and_can_be_repeated(processes):
     assert [service.AddGroup(request, timeout=PATIENCE).group_id for _ in range(2)] == [2, 2]
     stranger = processes.node("--peers", groups.entry.address, "--group", 3)
     assert stranger.wait() != 0 and "no workflow group 3" in stranger.err.text
+
+
+def test_all_groups_survive_the_loss_of_a_zone(processes):
+    first = processes.node("--bootstrap", "--zone", "a").wait_until_running()
+
+    def join(zones, *flags):
+        return [processes.node("--peers", first.address, "--zone", zone, *flags).wait_until_running() for zone in zones]
+
+    def zones_of_voters():
+        status = first.cluster.Status(ClusterStatusRequest(all_groups=True), timeout=PATIENCE)
+        zones = {member.node_id: member.given_zone for member in status.members}
+        return ["".join(sorted(zones[each.node_id] for each in group.replicas if each.voter)) for group in status.groups]
+
+    groups, spares = Groups(processes, nodes=[first, *join("abc")]), join("aabc", "--spare")
+    wait_for("all members have announced themselves", lambda: all(member.protocol_level for member in first.status().members))
+    groups.command("group", "add")
+    wait_for("no zone has half of any voters", lambda: zones_of_voters() in [[own, "abc", "abc"] for own in ("aabbc", "aabcc", "abbcc")])
+    for node in groups[1][:2] + spares[:2]:
+        node.end()
+    wait_for("all groups have leaders", lambda: processes.run("cluster", "members", "--address", groups.entry.address)[0] == 0)
+    groups.command("namespace", "create", "shop", "--group", 2)
+
+
+def test_the_former_majority_of_a_recovered_group_stops_when_it_returns(processes):
+    groups = Groups(processes, 3)
+    survivor, *lost = groups[groups.add("shop", count=3)]
+    survivor.end()
+    for node in lost:
+        node.send(signal.SIGSTOP)
+    code, out, err = processes.run(
+        "cluster", "recover", "--data-dir", data(survivor), "--address", survivor.address, "--join", groups.entry.address, "--yes")
+    assert code == 0, out + err
+    wait_for("group 0 is without the former members", lambda: len(groups.entry.group(0).replicas) == 4)
+    # The new node does not run yet, so no leader of the group confirms their removal.
+    for node in lost:
+        node.send(signal.SIGCONT)
+    assert [node.wait() for node in lost] == [3, 3]
+    again = processes.node(port=lost[0].port)
+    assert again.wait() == 3 and "Press Ctrl+C" not in again.out.text
+    wait_until_group_is(groups, 2, [processes.node(port=survivor.port).wait_until_running()])

@@ -85,10 +85,8 @@ final class PeerAdmission {
     }
 
     private func judge(_ call: any ServiceCall, _ other: NodeInstance, _ contact: PeerInstances.Contact) {
-        // With others of its kind it could elect a leader, and serve beside the group that has taken their place.
-        if peers.membership.isExpelled(other.nodeID), !peers.isMember(other.nodeID) {
-            let reason = "the group of node \(other.nodeID) was recovered without it"
-            return call.respond(HandshakeResponse(verdict: .outdated, reason: reason))
+        if isShutOut(other.nodeID) {
+            return call.respond(HandshakeResponse(verdict: .outdated, reason: HandshakeResponse.expulsion))
         }
         // Whoever is no member has acknowledged nothing, and could be anybody, and any number.
         guard peers.isMember(other.nodeID) || instances.known[other.nodeID] != nil else {
@@ -110,6 +108,10 @@ final class PeerAdmission {
             call.respond(HandshakeResponse(verdict: verdict, reason: reason))
         }
     }
+
+    /// The former members of a refounded group could elect a leader, and serve beside the new ones. Their streams are refused, so
+    /// they ask for a handshake, whose refusal stops them. Group 0 may need their votes until then.
+    private func isShutOut(_ peer: NodeID) -> Bool { peers.membership.isExpelled(peer) && !peers.isMember(peer) }
 
     /// Finds out whether the instance that has a stream here answers.
     private func probe(_ peer: NodeID, completion: @escaping (_ isAlive: Bool) -> Void) {
@@ -163,7 +165,7 @@ final class PeerAdmission {
         guard peers.isMember(peer) || peers.inboundStreams.count < node.limits.node.peerStreamCountMax else {
             return GRPCStatus(.resourceExhausted, "too many streams of nodes that are no members")
         }
-        guard admits(greeting) else {
+        guard !isShutOut(peer), admits(greeting) else {
             return GRPCStatus(.failedPrecondition, "this instance of node \(peer) needs a handshake first")
         }
         peers.addStream(stream, greeting)
@@ -226,6 +228,11 @@ final class PeerAdmission {
         instances.retain { !peers.membership.isRemoved($0) }
         for (peer, _) in present { learnPresent(peer) }
         keepStreams()
+        for peer in peers.membership.state.expelledNodeIDs {
+            guard let stream = peers.inboundStreams[peer], isShutOut(peer) else { continue }
+            streamClosed(peer, stream)
+            stream.finish(GRPCStatus(.failedPrecondition, HandshakeResponse.expulsion))
+        }
         if now >= reportAt {
             reportAt = now + .milliseconds(node.limits.node.instanceReportMilliseconds)
             updateAcknowledged()
@@ -329,8 +336,16 @@ extension NodeInstance {
     }
 }
 
+extension HandshakeResponse {
+    fileprivate static let expulsion = "its group was recovered without it"
+}
+
 extension NodeError {
     init(_ refusal: HandshakeResponse, directory: String, node: NodeID, member: NodeID, at address: HostPort) {
+        guard refusal.reason != HandshakeResponse.expulsion else {
+            self = .removed(node)
+            return
+        }
         self = .refusedCopy(
             directory: directory, node: node, refusedBy: "node \(member) at \(address)", reason: refusal.reason,
             originalRuns: refusal.verdict == .originalRuns)

@@ -9,6 +9,7 @@ from groups import Groups
 from nodes import wait_for
 from standbys import Standby, promote
 from temporalio.client import Client
+from test_groups_backup import bring
 from test_standby import ARCHIVE, DOWN, bucket, refusal, succeed  # noqa: F401
 
 NAMESPACES = ("default", "shop", "mail")
@@ -80,7 +81,7 @@ def test_all_groups_are_extracted_at_one_time(processes, bucket):  # noqa: F811
     restored = []
     for group in ids:
         old = groups[group][0]
-        peers = ("--group", group, "--peers", restored[0].address) if restored else ()
+        peers = ("--group", group, "--join", restored[0].address) if restored else ()
         succeed(processes, "restore", "--from", "then", "--data-dir", f"new-{group}", "--address", old.address, *peers)
         restored.append(processes.node("--data-dir", f"new-{group}", port=old.port).wait_until_running())
     assert workflows(restored[0]) == [["first"]] * 3
@@ -121,3 +122,19 @@ def test_a_group_that_is_down_holds_the_promotion_of_all_back(processes):
     standbys[1] = standbys[1].again().wait_until_following()
     promote(processes, standbys, *ARCHIVE, DOWN, "--cut", "common")
     assert workflows(standbys[0]) == [["first"]] * 3
+
+
+def test_a_group_that_is_restored_within_its_cluster_continues_its_archive(processes):
+    flags = (*ARCHIVE, "--archive-lag-max", "8s")
+    groups = Groups(processes, 3, *flags)
+    group = groups.add("shop", "mail")
+    start(groups.entry, "first")
+    standbys = standbys_of(processes, groups)
+    archived_time(processes)
+    archive(processes, "extract", "--only-group", group, "--out", "one.sqlite")
+    start(groups.entry, "lost", ["shop"])
+    archived_time(processes)
+    groups[group][0].end()
+    start(bring(processes, "restore", "--from", "one.sqlite", "--join", groups.entry.address, "--yes", flags=flags), "second")
+    promote(processes, standbys, *ARCHIVE, "--from", groups.entry.address)
+    assert workflows(standbys[0]) == [["first", "second"]] * 3

@@ -10,7 +10,7 @@ enum ChainOpening {
     case continuing(ObjectHeader)
     case needsImage
 
-    /// - Parameter splitIndex: of the `split` that has made the group, if its state still has that.
+    /// - Parameter splitIndex: of the `split` that has made the group, if its log continues from there.
     static func of(_ group: GroupID, parent: ArchiveChain, splitIndex: LogIndex?) async throws(ArchiveError) -> Self {
         if parent.bugs.contains(.beginsUnannounced) { return .needsImage }
         guard let end = try await parent.end(reaching: splitIndex ?? 0) else { return .awaitsParent }

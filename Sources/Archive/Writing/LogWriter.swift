@@ -195,7 +195,9 @@ final class LogWriter {
         guard split?.phase ?? .committed == .committed, let parent = group.membership.record(of: group.id)?.parent
         else { return nil }
         awaitedParent = parent
-        switch try await ChainOpening.of(group.id, parent: chain.chain(ofGroup: parent), splitIndex: split?.index) {
+        // The log of a restored or recovered group begins later, and its source may have another entry at that index.
+        let splitIndex = split.flatMap { source.firstIndex <= $0.index + 1 ? $0.index : nil }
+        switch try await ChainOpening.of(group.id, parent: chain.chain(ofGroup: parent), splitIndex: splitIndex) {
         case .awaitsParent: break
         case .sealed(let seal): end = seal
         case .continuing(let gap): return LogObject(describingCluster(gap))

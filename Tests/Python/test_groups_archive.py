@@ -9,7 +9,6 @@ from groups import Groups
 from nodes import wait_for
 from standbys import Standby, promote
 from temporalio.client import Client
-from test_groups_backup import bring
 from test_standby import ARCHIVE, DOWN, bucket, refusal, succeed  # noqa: F401
 
 NAMESPACES = ("default", "shop", "mail")
@@ -135,6 +134,8 @@ def test_a_group_that_is_restored_within_its_cluster_continues_its_archive(proce
     start(groups.entry, "lost", ["shop"])
     archived_time(processes)
     groups[group][0].end()
-    start(bring(processes, "restore", "--from", "one.sqlite", "--join", groups.entry.address, "--yes", flags=flags), "second")
+    old = groups[group][0]
+    succeed(processes, "restore", "--from", "one.sqlite", "--data-dir", "new", "--address", old.address, "--join", groups.entry.address, "--yes")
+    start(processes.node("--data-dir", "new", *flags, port=old.port).wait_until_running(), "second")
     promote(processes, standbys, *ARCHIVE, "--from", groups.entry.address)
     assert workflows(standbys[0]) == [["first", "second"]] * 3

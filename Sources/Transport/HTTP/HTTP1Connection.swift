@@ -143,6 +143,8 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
         phase = .body
         wake(after: HTTPExchange.bodyMillisecondsMax)
         if framing.expectsContinue { write(Array("HTTP/1.1 100 Continue\r\n\r\n".utf8)) }
+        // A handler that asks late finds the body already here.
+        if !unread.isEmpty { context.postpone { [self] in if phase == .body { advance() } } }
     }
 
     private func deliver(_ body: [UInt8]) {

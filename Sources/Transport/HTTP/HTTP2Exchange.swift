@@ -17,6 +17,8 @@ final class HTTP2Exchange: HTTP2Stream, HTTPCarrier {
         let exchange = HTTPExchange(head, on: self, connection.transport, context)
         (self.exchange, isRead) = (exchange, head.method == "GET")
         handler(exchange)
+        // The handler may ask for the body later. Until then the stream keeps what its first window lets in.
+        if self.exchange != nil, !isPeerDone { isCreditWithheld = true }
     }
 
     // MARK: The request
@@ -26,18 +28,24 @@ final class HTTP2Exchange: HTTP2Stream, HTTPCarrier {
         if isPeerDone { return receiveEnd() }
         isCreditWithheld = true
         context.timers.set(self, at: context.clock.now + .milliseconds(HTTPExchange.bodyMillisecondsMax))
+        reserveIfLarge()
     }
 
     override func receive(_ chunk: UnsafeRawBufferPointer) {
         _ = settle(received: chunk.count, isPaused: false)
-        guard isBodyWanted, let exchange, let connection else { return }
+        guard let exchange, let connection else { return }
         let byteCountMax = context.limits.messageByteCountMax
         guard body.count + chunk.count <= byteCountMax else { return exchange.refuse(.bodyTooLarge(byteCountMax)) }
         guard connection.hasRoomForCall(byteCount: chunk.count) else { return exchange.refuse(.noRoom) }
         connection.charge(chunk.count, to: self)
         body.append(contentsOf: chunk)
+        if isBodyWanted { reserveIfLarge() }
+    }
+
+    private func reserveIfLarge() {
+        let byteCountMax = context.limits.messageByteCountMax
         // A client need not fill its window to the last byte.
-        guard reservation == nil, !isLastFrame, body.count > LargeMessageQueue.smallRequestByteCountMax / 2 else {
+        guard let connection, reservation == nil, !isLastFrame, body.count > LargeMessageQueue.smallRequestByteCountMax / 2 else {
             return
         }
         let new = Reservation(byteCount: byteCountMax) { [self] in widenWindow(by: byteCountMax) }

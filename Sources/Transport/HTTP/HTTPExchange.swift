@@ -13,7 +13,7 @@ protocol HTTPCarrier: AnyObject {
 /// A request that is not gRPC, and its one answer; later ones are ignored. Confined to the loop.
 ///
 /// The handler gets it with its head, and either answers at once or asks for the body. So nothing is buffered for a caller that
-/// is refused.
+/// is refused. While a handler decides, the connection keeps only the beginning of the body.
 package final class HTTPExchange {
     /// The time for the body of an HTTP request to arrive.
     static let bodyMillisecondsMax: UInt64 = 60_000

@@ -148,7 +148,7 @@ def test_the_registry_follows_a_group_that_is_recovered_from_an_old_replica(proc
     node.end()
     shutil.rmtree(folder)
     old.rename(folder)
-    words = ("cluster", "recover", "--data-dir", folder, "--address", node.address, "--peers", other.address, "--yes")
+    words = ("cluster", "recover", "--data-dir", folder, "--address", node.address, "--join", other.address, "--yes")
     code, out, err = processes.run(*words)
     assert code == 0, out + err
     groups.restart(node)

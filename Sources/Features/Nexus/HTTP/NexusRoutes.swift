@@ -289,11 +289,17 @@ struct NexusRoutes {
             case .failure(let status): exchange.fail(status)
             }
         }
-        let limit = Nanoseconds.milliseconds(UInt64(timeout))
-        exchange.onCancel =
-            isUndivided
-            ? router.call(task, timeout: limit, completion: respond)
-            : router.callGroup(
-                .namespace(worker.namespace), task, timeout: limit, keepsTime: false, completion: respond)
+        let (clock, limit) = (workflows.node.clock, Nanoseconds.milliseconds(UInt64(timeout)))
+        let deadline = clock.now + limit
+        let askOwner = {
+            exchange.onCancel = router.callGroup(
+                .namespace(worker.namespace), task, timeout: deadline - min(deadline, clock.now), keepsTime: false,
+                completion: respond)
+        }
+        guard isUndivided else { return askOwner() }
+        // The wait for a worker may last until the cluster has grown.
+        exchange.onCancel = router.call(task, timeout: limit) { result in
+            if case .failure(let status) = result, status.isMoved { askOwner() } else { respond(result) }
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import shutil
+import subprocess
 
 import grpc
 import pytest
@@ -10,7 +11,7 @@ import test_nexus_http
 from groups import Groups
 from http_client import send
 from nexus_player import NexusPlayer
-from nodes import Processes, wait_for
+from nodes import PATIENCE, Processes, wait_for
 from temporal_player import Player
 from test_nexus import RESULT, SUCCEEDED, connect, start_async, states
 from test_recovery import data
@@ -63,6 +64,20 @@ def test_a_spare_node_serves_nexus_over_http(shared):
     with URLServer() as server:
         p.create_endpoint(target={"external": {"url": f"{server.url}/nexus"}})
         test_nexus_http.test_an_operation_is_cancelled_and_any_node_takes_its_end_once(spare, p, server)
+
+
+@pytest.mark.parametrize("protocol", ["--http1.1", "--http2-prior-knowledge"])
+@pytest.mark.parametrize("size", [10, 1_000_000])
+def test_a_result_keeps_its_body_while_another_node_checks_its_token(shared, protocol, size):
+    p = NexusPlayer(shared[1].channel, f"body-{len(protocol)}-{size}")
+    p.create_endpoint()
+    p.run(p.operation())
+    headers = {**p.nexus_task().request.start_operation.callback_header, "nexus-operation-state": "succeeded", "content-type": "application/json"}
+    flags = [word for name, value in headers.items() for word in ("-H", f"{name}: {value}")]
+    body = b'"%s"' % (b"x" * size)
+    words = ["curl", "-sf", protocol, *flags, "--data-binary", "@-", f"http://{shared[1].address}/nexus/callback"]
+    subprocess.run(words, input=body, check=True, timeout=PATIENCE)
+    assert p.events("completed")[-1][1].result.data == body
 
 
 def test_a_namespace_of_another_group_is_registered_described_and_deleted(shared):

@@ -100,7 +100,7 @@ final class RegroupingTests: ClusterOfGroups {
         try leader(of: plan).end()
         try restart(5)
         waitUntil("it has the state") { phases(in: plan) == [.committed, .committed] }
-        XCTAssertGreaterThan(machines[5].node?.context.metrics.images.installed ?? 0, 0)
+        waitUntil("it came as an image") { machines[5].node?.context.metrics.images.installed ?? 0 > 0 }
         try checkOwner(plan)
     }
 

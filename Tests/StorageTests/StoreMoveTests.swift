@@ -39,7 +39,8 @@ final class StoreMoveTests: XCTestCase {
         let store = try StateStore(
             group, directory: directory.statePath, schema: StateFixture.schema, disk: disk, work: ManualWork())
         defer { store.close() }
-        return (group, try XCTUnwrap(try store.contents()))
+        let contents = try store.contents()
+        return (group, try XCTUnwrap(contents))
     }
 
     func testACrashAtAnyOperationLeavesTheWholeStoreInOneOfTheGroups() throws {

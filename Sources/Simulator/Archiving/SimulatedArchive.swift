@@ -130,6 +130,10 @@ final class SimulatedArchive {
             }
         }
         awaited.removeAll { chain(of: clusterID, $0.group).lastIndex >= max(1, $0.index) }
+        // A group may have been added since the first call, or have had no running node then.
+        if awaited.isEmpty, let new = groups.first(where: { chain(of: clusterID, $0).lastIndex == 0 }) {
+            awaited = [(new, 1)]
+        }
         guard awaited.isEmpty else { return false }
         compareSamples(simulation)
         for group in groups {

@@ -204,7 +204,7 @@ package final class Router {
             }
             policy.dismissal = methods[path]?.whenUnready ?? .stays
             policy.isRecorded = methods[path].flatMap { auditor?.watches($0) } ?? false
-            policy.isRepeatable = methods[path]?.isRepeatable ?? false
+            policy.isRepeatable = methods[path]?.isRepeatable == true || path == ForwardedCall.methodPath
             policy.isCallerProbed = path == ForwardedCall.methodPath
             switch methods[path]?.size ?? .normal {
             case .normal: break
@@ -352,6 +352,8 @@ package final class Router {
 
     private func receive(_ call: any ServiceCall, forwarded: ForwardedCall) {
         let route = forwardedRoutes[forwarded.method]
+        // A large read waits for room on the connection, as that of a client does. Nothing else may run twice.
+        if forwarded.routing == nil || route?.method.isRepeatable != true { call.forbidRepetition() }
         if let route, let routing = forwarded.routing, let groups {
             return groups.server.receive(call, forwarded, routing, route, self)
         }

@@ -8,7 +8,7 @@ import raftoral_pb2_grpc as rpc
 from groups import Groups
 from jwt_issuer import Issuer, Key, outcome
 from nodes import PATIENCE, wait_for
-from temporal_player import Player, Refusal, command
+from temporal_player import Player, Refusal, command, payloads
 from temporalio.api.enums.v1 import EventType
 
 pytestmark = pytest.mark.long
@@ -51,6 +51,14 @@ def test_the_owner_counts_forwarded_calls_for_the_quota(processes):
     refusals = [each for each in outcomes if isinstance(each, Refusal)]
     assert 0 < len(refusals) < len(outcomes)
     assert all("exceeds its quota" in refusal.message and refusal.details for refusal in refusals)
+
+
+def test_large_forwarded_reads_wait_for_room(processes):
+    [spare] = Groups(processes).spares(1)
+    player = Player(spare.channel, "large")
+    player.start(input=payloads("x" * 1_900_000))
+    calls = [player.begin("GetWorkflowExecutionHistory", execution=player.execution) for _ in range(200)]
+    assert [each.message for call in calls if isinstance(each := call.peek(), Refusal)] == []
 
 
 def test_a_forwarded_call_keeps_its_caller_and_leaves_one_audit_line(processes, tmp_path, monkeypatch):

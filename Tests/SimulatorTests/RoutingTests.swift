@@ -108,13 +108,15 @@ final class RoutingTests: ClusterOfGroups {
     func test_callsThatWaitForAGroupAreBoundedAndLeaveRoomForOtherGroups() throws {
         let group = try addShop(nodeCount: 1)
         silence(replicas(of: group))
+        // The leader of group 1 has calls of its own for the other groups.
+        let entry = try XCTUnwrap(machines.first { !isLeader($0) })
         let lost = world.now
-        XCTAssertEqual(ended(begin(poll, at: machines[0])).failure?.code, .unavailable)
+        XCTAssertEqual(ended(begin(poll, at: entry)).failure?.code, .unavailable)
         XCTAssertLessThan(world.now - lost, .seconds(15))
-        let groups = try XCTUnwrap(machines[0].node?.cluster.router.groups)
+        let groups = try XCTUnwrap(entry.node?.cluster.router.groups)
         XCTAssertEqual(groups.waitingCount, 0)
         XCTAssertNil(groups.beginWait(for: group, byteCount: GroupRouter.waitingByteCountMax - 5_000))
-        XCTAssertEqual(ended(begin(start("w"), at: machines[0])).failure?.code, .resourceExhausted)
+        XCTAssertEqual(ended(begin(start("w"), at: entry)).failure?.code, .resourceExhausted)
         XCTAssertNil(groups.beginWait(for: .firstWorkflows, byteCount: 5_000))
     }
 

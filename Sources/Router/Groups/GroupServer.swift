@@ -30,10 +30,14 @@ final class GroupServer {
             route.abandon?(forwarded.request)
             return call.respond(ForwardedAnswer())
         }
+        var routing = routing
+        let hasCounted = call.isRepeated && routing.needsQuota
+        if hasCounted { routing.needsQuota = false }
         do {
             let served = ServedCall(
                 try route.decode(forwarded.request), routing, id: forwarded.callID, copy: forwarded.copy, carrier: call,
                 isFromPeer: true)
+            served.answer.hasCounted = hasCounted
             serve(served, byteCount: forwarded.request.count, router) { call.respond($0) }
         } catch {
             call.fail(.invalidArgument, "\(error)")

@@ -32,7 +32,7 @@ private struct SchedulesAndJobs: TracedFeature {
         for schedule in schedules.schedules(where: { _ in true }).sorted(by: { $0.number < $1.number }) {
             records.append(("schedule \(schedule.id)", schedule.progress))
         }
-        for job in engine.namespaces.all.flatMap({ batches.jobs(in: $0.number) }) {
+        for job in (0...engine.namespaces.highestNumber).flatMap({ batches.jobs(in: $0) }) {
             records.append(("job \(job.request.jobID)", job))
         }
         return records

@@ -1,6 +1,7 @@
 """Work that is under way at the moment of a split: calls that wait, activities, schedules and batch jobs."""
 
 import asyncio
+import json
 import os
 from datetime import timedelta
 
@@ -96,3 +97,22 @@ def test_each_side_returns_the_space_of_what_it_drops(processes):
         asyncio.run(fill(namespace))
     groups.split(1, "shop")
     wait_for("both stores have shrunk from 20 MiB", lambda: all(10 << 20 < each.stored_byte_count < 16 << 20 for each in listed(groups.entry).values()))
+
+
+def test_a_short_run_id_names_the_group_in_which_the_run_began(processes):
+    groups = Groups(processes)
+
+    def run(*words):
+        return groups.command("workflow", *words, "-o", "json")
+
+    def start(name):
+        return json.loads(run("start", "--type", "ping_pong", "--id", name, "--input", '{"message":"ping"}'))["runID"]
+
+    old = start("before")
+    group = groups.split(1, "default")
+    new = start("after")
+    assert old.startswith("1-") and new.startswith(f"{group}-")
+    for name, short in [("before", old), ("after", new)]:
+        assert f'"{short}"' in run("describe", name, "--run", short)
+        assert f'"{name}"' in run("list", "--query", f"RunId = '{short}'")
+    assert "after" not in run("list", "--query", f"RunId = '1-{new.split('-')[1]}'")

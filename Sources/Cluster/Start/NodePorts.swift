@@ -16,12 +16,17 @@ final class NodePorts {
     func accept(_ connection: any Connection) {
         if let server = server ?? substitute { return server.accept(connection) }
         guard let count = held?.count, count < Self.heldConnectionCountMax else { return connection.close() }
+        // TLS would otherwise keep all that arrives.
+        connection.isReadingPaused = true
         held?.append(connection)
     }
 
     func open(to server: GRPCServer) {
         self.server = server
-        for connection in held.take() ?? [] { server.accept(connection) }
+        for connection in held.take() ?? [] {
+            server.accept(connection)
+            connection.isReadingPaused = false
+        }
     }
 
     /// New connections wait for the next server. Peers and clients that were refused would back off.

@@ -5,8 +5,17 @@ import RaftoralTransport
 
 /// Decides on the source's leader when a plan may freeze its namespaces: when all that follows will be quick.
 final class SplitPreparation {
-    /// How long a split waits for a new node to hand over the leadership of group 0.
-    private static let splitHandOverMilliseconds: UInt64 = 2_000
+    /// A split freezes its namespaces when the new nodes have kept in step with the leader for so long.
+    private static let splitSteadyMilliseconds: UInt64 = 1_000
+    /// After this time it is enough that the new nodes of a split are near the end of the log.
+    private static let splitPatienceMilliseconds: UInt64 = 10_000
+
+    private enum Lag: Comparable {
+        /// The node has applied what the leader had when it last asked.
+        case inStep
+        case near
+        case far
+    }
 
     let plan: GroupRecord
     private let node: NodeContext
@@ -15,6 +24,8 @@ final class SplitPreparation {
     private let peers: PeerTable
     private let since: Nanoseconds
     private var caughtUpSince: Nanoseconds?
+    private var steadySince: Nanoseconds?
+    private var askedIndex = LogIndex(.max)
     private var isAsking = false
 
     init(_ plan: GroupRecord, _ local: LocalGroup, membershipGroup: LocalGroup, peers: PeerTable) {
@@ -44,45 +55,50 @@ final class SplitPreparation {
     func check(now: Nanoseconds, then freeze: @escaping () -> Void) {
         guard !isAsking else { return }
         isAsking = true
-        var (openCount, isReady) = (plan.founders.count + 1, true)
-        let answer = { [weak self] (isGood: Bool) in
-            (openCount, isReady) = (openCount - 1, isReady && isGood)
+        var (openCount, worst) = (plan.founders.count + 1, Lag.inStep)
+        let answer = { [weak self] (lag: Lag) in
+            (openCount, worst) = (openCount - 1, max(worst, lag))
             guard openCount == 0, let self else { return }
             isAsking = false
-            if isReady, node.clock.now < now + timeout, !awaitsHandOver(now) { freeze() }
+            if isTimeToFreeze(node.clock.now < now + timeout ? worst : .far, now) { freeze() }
         }
         for founder in plan.founders { ask(founder, completion: answer) }
-        membershipGroup.readBarrier { answer((try? $0.get()) != nil) }
+        askedIndex = local.appliedIndex
+        membershipGroup.readBarrier { answer((try? $0.get()) == nil ? .far : .inStep) }
     }
 
     private var timeout: Nanoseconds { .milliseconds(node.limits.node.handshakeTimeoutMilliseconds) }
 
-    private func awaitsHandOver(_ now: Nanoseconds) -> Bool {
+    /// A node that has only just caught up still has all of that to store, and one that leads group 0 is about to hand over.
+    private func isTimeToFreeze(_ lag: Lag, _ now: Nanoseconds) -> Bool {
+        steadySince = lag == .inStep && !plan.founders.contains(membershipGroup.leader) ? steadySince ?? now : nil
+        guard lag != .far else { return false }
         let since = caughtUpSince ?? now
         caughtUpSince = since
-        return plan.founders.contains(membershipGroup.leader)
-            && now < since + .milliseconds(Self.splitHandOverMilliseconds)
+        return now >= since + .milliseconds(Self.splitPatienceMilliseconds)
+            || now >= (steadySince ?? now) + .milliseconds(Self.splitSteadyMilliseconds)
     }
 
     /// Raft tells only how far a node has written its log, and not how far it has applied it.
-    private func ask(_ founder: NodeID, completion: @escaping (_ isCaughtUp: Bool) -> Void) {
+    private func ask(_ founder: NodeID, completion: @escaping (Lag) -> Void) {
         guard let address = peers.address(of: founder), let match = local.raft.progress(of: founder)?.match, match > 0
         else {
-            return completion(false)
+            return completion(.far)
         }
         let (applied, limits) = (local.appliedIndex.rawValue, node.limits.node)
         peers.links.call(
             ClusterServicePath.status, ClusterStatusRequest().encoded(), to: founder, at: address, timeout: timeout
-        ) { [weak self] result in
+        ) { [weak self, askedIndex] result in
             guard let self, let status = try? ClusterStatusResponse(decoding: result.get()), status.nodeID == founder,
                 let replica = status.groups.first(where: { $0.groupID == self.local.id })
-            else { return completion(false) }
+            else { return completion(.far) }
             guard replica.lastIndex >= match else {
                 forget(founder)
-                return completion(false)
+                return completion(.far)
             }
             let hasApplied = replica.appliedIndex.rawValue >= applied - min(applied, limits.caughtUpEntryCount)
-            completion(hasApplied && local.raft.isCaughtUp(founder, limits: limits))
+            guard hasApplied, local.raft.isCaughtUp(founder, limits: limits) else { return completion(.far) }
+            completion(replica.appliedIndex >= askedIndex ? .inStep : .near)
         }
     }
 

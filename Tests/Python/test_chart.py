@@ -192,6 +192,29 @@ def test_a_second_release_takes_a_namespace_over(release):
     assert "832040" in release.raftoral("workflow", "result", "early")
 
 
+def test_a_second_release_restores_its_group(release):
+    release.secure()
+    release.set(replicas=1, **SHARED)
+    release.start(0)
+    release.settle()
+    release.raftoral("workflow", "start", "--type", "fibonacci", "--id", "early", "--input", '{"n":30}', "--wait")
+    join = {"peers": [f"raftoral-0.{POD_DOMAIN}:5001"]}
+    release.set(join=join)
+    release.start(1)
+    wait_for("the spare pod is ready", lambda: release[1].probe() or time.sleep(0.3))
+    release.raftoral("group", "split", 1, "--namespace", "default", "--nodes", 2)
+    release.raftoral("backup", "--out", "/shared/all")
+    for ordinal in (1, 0):
+        release.delete(ordinal, with_volume=True)
+    release.set(join={}, restore={"file": "/shared/all"})
+    release.start(0)
+    wait_for("the first pod is ready", lambda: release[0].probe() or time.sleep(0.3))
+    release.set(join=join | {"group": 2})
+    release.start(1)
+    wait_for("the second pod is ready", lambda: release[1].probe() or time.sleep(0.3))
+    assert "832040" in release.raftoral("workflow", "result", "early")
+
+
 def encoded(data):
     return base64.urlsafe_b64encode(data if isinstance(data, bytes) else json.dumps(data).encode()).decode().rstrip("=")
 

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import stored_features
+import stored_runs
 from groups import Groups, listed
 from nodes import PATIENCE, free_port, wait_for
 from stored_runs import command
@@ -71,6 +72,18 @@ def test_all_features_continue_in_a_restored_cluster(processes):
     processes.end_all()
     nodes = restore_all(processes, "all")
     asyncio.run(asyncio.wait_for(stored_features.finish_all(processes, nodes[0], stored), PATIENCE))
+
+
+def test_runs_in_all_states_continue_in_a_recovered_group(processes):
+    groups = Groups(processes, 3)
+    stored = asyncio.run(asyncio.wait_for(stored_runs.start_all(processes, groups.entry), PATIENCE))
+    [lost] = groups[groups.split(1, "default")]
+    lost.end()
+    assert processes.run("log", "verify", directory_of(processes, lost))[0] == 0
+    bring(processes, "cluster", "recover", "--yes", "--join", groups.entry.address, directory=directory_of(processes, lost))
+    groups.command("workflow", "replay-check")
+    asyncio.run(asyncio.wait_for(stored_runs.finish_all(processes, groups.entry, stored), PATIENCE))
+    assert "832040" in groups.command("workflow", "start", "--type", "fibonacci", "--input", '{"n":30}', "--wait")
 
 
 def test_backups_during_a_split_have_each_workflow_once(processes):

@@ -174,6 +174,20 @@ def test_a_group_from_an_old_backup_gives_up_what_has_moved(processes):
     groups.command("backup", "--out", "all", "--force")
 
 
+@pytest.mark.parametrize("lost", ["old", "new"])
+def test_default_keeps_one_owner_when_a_group_begins_empty(processes, lost):
+    groups = Groups(processes)
+    start(groups.entry, "default", "early")
+    moved = groups.split(1, "default")
+    spare = groups.spares(1)[0]
+    wait_for("group 0 has three voters", lambda: sum(replica.voter for replica in spare.group(0).replicas) == 3)
+    group = 1 if lost == "old" else moved
+    groups[group][0].end()
+    node = bring(processes, "cluster", "recover", "--empty-group", group, "--join", spare.address, "--yes")
+    start(node, "default", "later")
+    assert workflows(spare, "default") == ["early"] * (lost == "old") + ["later"] and groups.owner("default") == moved
+
+
 @pytest.mark.parametrize("first", [1, 2])
 def test_a_new_cluster_is_made_of_a_survivor_of_each_group(processes, first):
     groups = Groups(processes)

@@ -74,21 +74,28 @@ package final class Refounding {
     package func foundEmpty(_ group: GroupID, in path: String, at address: HostPort, machines: StateMachines)
         async throws(NodeError) -> (identity: NodeIdentity, membership: MembershipState)
     {
-        let directory = try onStorage { () throws(StorageError) in try DataDirectory.open(path, disk: environment.disk) }
+        let directory = try onStorage { () throws(StorageError) in try DataDirectory.open(path, disk: environment.disk)
+        }
         defer { directory.close() }
         if let identity = directory.identity, !identity.groups.isEmpty {
-            throw .explained("\(path) holds node \(identity.nodeID).", remedies: ["Give an empty --data-dir, or leave --empty-group out."])
+            throw .explained(
+                "\(path) holds node \(identity.nodeID).",
+                remedies: ["Give an empty --data-dir, or leave --empty-group out."])
         }
         var random = SeededRandom(seed: environment.randomSeed)
         let known = try await membership()
         let replica = Replica(group: group, last: 0, membership: known, origin: known.record(of: group)?.origin)
         let (identity, index, cluster) = try await join(with: replica, at: address, &random)
-        let machine = machines.makeWithDefaults(group)
+        // Nobody can register `default`, so a group that got it by a split begins with the first state of group 1, which has it.
+        let hadDefault = known.record(of: group)?.namespaces.contains { $0.number == 0 } == true
+        let machine = machines.makeWithDefaults(hadDefault ? .firstWorkflows : group)
         machine.begin(level: known.protocolLevel, milliseconds: environment.clock.wallMilliseconds, random: &random)
         let new = NewCluster(
-            identity: identity, groups: [.init(id: group, position: LogPoint(index: index, term: 1), digest: 0, machine: machine)])
+            identity: identity,
+            groups: [.init(id: group, position: LogPoint(index: index, term: 1), digest: 0, machine: machine)])
         let next = try new.prepare(directory)
-        try await new.write(to: next, schema: machines.schema, disk: environment.disk, work: environment.work, limits: limits)
+        try await new.write(
+            to: next, schema: machines.schema, disk: environment.disk, work: environment.work, limits: limits)
         try onStorage { () throws(StorageError) in try directory.use(next, as: identity) }
         return (identity, cluster)
     }

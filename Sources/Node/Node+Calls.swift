@@ -67,8 +67,11 @@ extension Node {
 
     /// Waits as `workflowResult` does.
     public func updateWorkflow(_ request: UpdateWorkflowRequest) async throws(GRPCStatus) -> UpdateWorkflowResponse {
-        try await waitingForRun { () throws(GRPCStatus) in
-            try await call(request)
+        // Only a wait with an id can follow its workflow to another group.
+        var named = request
+        if named.requestID.isEmpty { named.requestID = context.makeRequestID() }
+        return try await waitingForRun { [named] () throws(GRPCStatus) in
+            try await call(named)
         }
     }
 

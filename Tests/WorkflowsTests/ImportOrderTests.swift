@@ -36,6 +36,17 @@ final class ImportOrderTests: XCTestCase {
         XCTAssertEqual(newest.count, 7, "each run was the newest one, and at times none was")
     }
 
+    func test_aFrozenRunKeepsItsIDToItself() throws {
+        let group = try makeGroup(seed: 1) { $0.workflow.cachedRunCountMax = 0 }
+        group.apply(.registerNamespace(record: .init(name: "shop")))
+        group.apply(TestGroup.start("w", runID: "r") { _ in }, in: "shop")
+        group.apply(.beginImport(id: "i"))
+        group.apply(.split(plan: 2, namespaces: [.init(number: 1, name: "shop")]))
+        group.save()
+        let result = group.apply(arrival(.init(workflowID: "w", runID: "r"), .running, at: 1))
+        guard case .refused(.unavailable)? = result else { return XCTFail(String(describing: result)) }
+    }
+
     func test_theJournalRefusesNotesBeyondItsLimit() throws {
         let group = try makeGroup(seed: 1)
         group.apply(.beginImport(id: "i"))

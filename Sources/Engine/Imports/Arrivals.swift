@@ -92,6 +92,10 @@ private struct ArrivingRun {
 
     mutating func apply(_ change: inout Change) throws(ExecutionRejection) -> Arrival {
         let known = engine.lookUp(.runID(UTF8Key(state.runID)))
+        // After an abort, the group would have two runs with one id.
+        if let other = engine.cache[RunName.runID(UTF8Key(state.runID))], engine.isFrozen(other) {
+            throw .unavailable("a namespace that is moving has the id of \(name): try again after the split")
+        }
         if let known, let outcome = try outcome(keeping: known) { return outcome }
         let isLate = journal.phase == .releasing || journal.phase == .released
         guard journal.phase == .copying || isLate && !isRunning else {

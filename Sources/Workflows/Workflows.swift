@@ -51,6 +51,7 @@ package final class Workflows: GroupService {
     }
 
     package var engine: ExecutionMachine { machine.engine }
+    package var lastFreeze: LastFreeze { deadlines.lastFreeze }
 
     /// Serves both APIs.
     package func register(on router: Router) {
@@ -191,7 +192,10 @@ package final class Workflows: GroupService {
         for job in effectJobs { job.handle(effects) }
         if group.isLeader { for case .closed(let index) in effects { logFailure(of: index) } }
         runs.waiters.handle(effects)
-        if engine.split != nil, case .ownershipChanged? = effects.last { ownership.didChangeOwnership() }
+        if engine.split != nil, case .ownershipChanged? = effects.last {
+            ownership.didChangeOwnership()
+            deadlines.followSplit()
+        }
         deadlines.advanceDueRuns()
         machine.effects.release(&effects)
     }
@@ -219,6 +223,7 @@ package final class Workflows: GroupService {
     package func didInstallSnapshot() {
         dispatcher.takeHandOuts()
         ownership.didInstallSnapshot()
+        deadlines.followSplit()
         runs.waiters.recheckAll()
         for job in jobs { job.didInstallSnapshot() }
     }

@@ -118,6 +118,52 @@ final class SplitTests: XCTestCase {
         }
     }
 
+    func test_aTaskWhoseTimeEndsInTheFreezeTimesOutOnlyAfterItsReportCouldArrive() throws {
+        let group = try makeGroup(cachedCount: 100)
+        let workflows = serve(group)
+        group.start("w") { $0.workflowTaskTimeout = .init(milliseconds: 2_000) }
+        _ = poll(workflows)
+        group.commit()
+        group.apply(split)
+        group.clock.pass(.seconds(5))
+        group.apply(abort)
+        XCTAssertEqual(group.newest("w")?.workflowTask.isStarted, true)
+        group.clock.pass(.milliseconds(500))
+        workflows.tick()
+        group.commit()
+        XCTAssertEqual(group.newest("w")?.workflowTask.isStarted, false)
+    }
+
+    func test_anUpdateThatIsSentAgainAfterTheFreezeDoesNotReachTheNextRun() throws {
+        let group = try makeGroup(cachedCount: 100)
+        let calls = UpdateCalls(workflows: serve(group))
+        let asked = Temporal.Request(meta: .init(updateID: "u"), input: Temporal.Input(name: "add").encoded())
+        let update = Temporal.UpdateWorkflowExecutionRequest(workflowExecution: .init(workflowID: "w"), request: asked)
+        let (first, second) = (TestCall(), TestCall())
+        group.start("w")
+        calls.updateWorkflowExecution(first, update)
+        group.commit()
+        let polled = poll(calls.workflows)
+        group.commit()
+        group.apply(split)
+        group.apply(abort)
+        let task = try Temporal.PollWorkflowTaskQueueResponse(decoding: XCTUnwrap(polled.answers.first).get())
+        let acceptance = Temporal.AnyValue(
+            typeUrl: "type.googleapis.com/temporal.api.update.v1.Acceptance",
+            value: Temporal.Acceptance(acceptedRequestMessageID: "u/request").encoded())
+        var completion = Temporal.RespondWorkflowTaskCompletedRequest()
+        completion.messages = [Temporal.Message(id: "a", protocolInstanceID: "u", body: acceptance)]
+        completion.commands = [
+            Temporal.Command(attributes: .protocolMessageCommandAttributes(.init(messageID: "a"))),
+            Temporal.Command(attributes: .continueAsNewWorkflowExecutionCommandAttributes(.init())),
+        ]
+        group.apply(.completeWorkflowTask(token: try TaskToken(decoding: task.taskToken), request: completion))
+        calls.updateWorkflowExecution(second, update)
+        group.commit()
+        XCTAssertEqual(outcomes(first, second), ["ok", "ok"])
+        XCTAssertEqual(group.newest("w")?.updates.knows("u", group.engine.rules), false)
+    }
+
     func test_callsFollowTheirNamespaceUnlessARepetitionWouldActTwice() throws {
         let group = try makeGroup(cachedCount: 100)
         let service = WorkflowService(workflows: serve(group))

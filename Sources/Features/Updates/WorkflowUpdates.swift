@@ -36,8 +36,16 @@ struct UpdateCalls: NamespaceService {
             workflows.accept(request.callbacks, call)
         else { return }
         let request = prepared(request)
-        update(call, request, by: endOfWait) { run, stage, outcome in
-            run.response(to: request, stage, outcome, engine.rules)
+        let response: StageAnswer = { run, stage, outcome in run.response(to: request, stage, outcome, engine.rules) }
+        let end = endOfWait
+        let send: () -> Void = { update(call, request, by: end, response) }
+        // Only an entry can attach callbacks.
+        guard expectsRepetitions, request.callbacks.isEmpty, let named = request.workflowExecution, named.runID.isEmpty
+        else { return send() }
+        findInterrupted(request.updateID, of: named.workflowID, call) { run in
+            guard let run else { return send() }
+            awaitUpdate(
+                request.updateID, of: run.id.index, until: request.wantedStage, by: end, call, response, again: send)
         }
     }
 
@@ -157,7 +165,15 @@ struct UpdateCalls: NamespaceService {
             updating.accept(unless: update.problem(beside: start, in: namespace, runLimits)),
             workflows.accept(update.callbacks, updating)
         else { return }
-        startAndUpdate(call, starts.prepared(start), prepared(update), by: endOfWait)
+        let (first, second, end) = (starts.prepared(start), prepared(update), endOfWait)
+        guard expectsRepetitions, update.callbacks.isEmpty, start.workflowIDConflictPolicy == .useExisting else {
+            return startAndUpdate(call, first, second, by: end)
+        }
+        findInterrupted(second.updateID, of: start.workflowID, updating) { run in
+            guard let run else { return startAndUpdate(call, first, second, by: end) }
+            let isNew = run.request.requestID.isExactly(first.requestID)
+            awaitBoth(call, first, second, of: run.id.index, runID: run.state.runID, isNew: isNew, by: end)
+        }
     }
 
     private func startAndUpdate(
@@ -175,20 +191,28 @@ struct UpdateCalls: NamespaceService {
             guard let result = call.succeeded(result), case .started(let run, let runID, let isNew, _) = result else {
                 return
             }
-            let updating = OperationCall(call, .update(hasStarted: isNew))
-            // A call starts one run at most: two calls must not terminate each other's runs in turn.
-            awaitUpdate(update.updateID, of: run, until: update.wantedStage, by: end, mayStart: !isNew, updating) {
-                run, stage, outcome in
-                let started = Temporal.StartWorkflowExecutionResponse(
-                    runID: runID, started: isNew, status: isNew ? .running : run.shownStatus,
-                    firstExecutionRunID: run.state.firstRunID, link: start.link(to: runID, run, in: namespace))
-                return Temporal.ExecuteMultiOperationResponse(responses: [
-                    .init(response: .startWorkflow(started)),
-                    .init(response: .updateWorkflow(run.response(to: update, stage, outcome, engine.rules))),
-                ])
-            } again: {
-                startAndUpdate(call, start, update, by: end)
-            }
+            awaitBoth(call, start, update, of: run, runID: runID, isNew: isNew, by: end)
+        }
+    }
+
+    private func awaitBoth(
+        _ call: any ServiceCall, _ start: Temporal.StartWorkflowExecutionRequest,
+        _ update: Temporal.UpdateWorkflowExecutionRequest, of run: LogIndex, runID: String, isNew: Bool,
+        by end: Nanoseconds
+    ) {
+        let updating = OperationCall(call, .update(hasStarted: isNew))
+        // A call starts one run at most: two calls must not terminate each other's runs in turn.
+        awaitUpdate(update.updateID, of: run, until: update.wantedStage, by: end, mayStart: !isNew, updating) {
+            run, stage, outcome in
+            let started = Temporal.StartWorkflowExecutionResponse(
+                runID: runID, started: isNew, status: isNew ? .running : run.shownStatus,
+                firstExecutionRunID: run.state.firstRunID, link: start.link(to: runID, run, in: namespace))
+            return Temporal.ExecuteMultiOperationResponse(responses: [
+                .init(response: .startWorkflow(started)),
+                .init(response: .updateWorkflow(run.response(to: update, stage, outcome, engine.rules))),
+            ])
+        } again: {
+            startAndUpdate(call, start, update, by: end)
         }
     }
 }

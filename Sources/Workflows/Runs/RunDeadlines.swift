@@ -1,9 +1,14 @@
 import RaftoralBase
 import RaftoralCluster
+import RaftoralEngine
 import RaftoralEngineMessages
 
 /// The leader proposes an entry for each run in which something is due: a timer, a timeout, or a message to another run.
 final class RunDeadlines {
+    /// After the pause of a split, workers have this long for the heartbeats and results that it has held up.
+    private static let thawGraceMilliseconds: UInt64 = 500
+
+    private(set) var lastFreeze = LastFreeze()
     private let group: any Group
     private let machine: EngineMachine
     private let runs: Runs
@@ -15,6 +20,16 @@ final class RunDeadlines {
         self.machine = machine
         self.runs = runs
         self.dispatcher = dispatcher
+        followSplit()
+    }
+
+    func followSplit() { lastFreeze.follow(machine.engine.split, now: group.node.clock.now) }
+
+    private func awaitsReport(_ index: LogIndex) -> Bool {
+        guard let run = machine.engine.run(index),
+            lastFreeze.hasHeld(run.state.namespace, within: Self.thawGraceMilliseconds, now: group.node.clock.now)
+        else { return false }
+        return run.workflowTask.isStarted || run.activities.open.contains { $0.isStarted }
     }
 
     func advanceDueRuns() {
@@ -38,7 +53,8 @@ final class RunDeadlines {
     private func advanceCachedRuns(at time: Int64) {
         let engine = machine.engine
         let countMax = group.node.limits.node.timerBatchCountMax
-        let due = engine.dueRuns(at: time, limit: countMax)
+        var due = engine.dueRuns(at: time, limit: countMax)
+        if engine.split != nil { due.removeAll(where: awaitsReport) }
         let senderCount = max(1, due.count { engine.run($0)?.outbox.messages.isEmpty == false })
         for run in due {
             // Each child begins with an entry of its own. The parents share one batch, because all other runs wait for its end.

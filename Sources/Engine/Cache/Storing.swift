@@ -106,7 +106,7 @@ extension ExecutionMachine {
         remembered.newestForgotten = stored.newestForgotten
         namespaces.restore(records, highestNumber: stored.highestNamespace, hasDefault: !stored.lacksDefault)
         (split, origins) = (stored.split, stored.origins)
-        freezeForSplit()
+        splits.freeze()
         self.resetPieces = ResetPieces(all: resetPieces)
     }
 

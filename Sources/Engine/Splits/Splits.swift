@@ -8,7 +8,7 @@ extension ExecutionCommand.Split: GroupCommand {
     var freesSpace: Bool { true }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        guard engine.takes(plan: plan) else { throw .outdated }
+        guard engine.splits.takes(plan: plan) else { throw .outdated }
         if let reason = engine.obstacle(toMoving: namespaces) {
             engine.split = SplitRecord(plan: plan, phase: .aborted)
             throw .precondition(reason)
@@ -16,7 +16,7 @@ extension ExecutionCommand.Split: GroupCommand {
         engine.split = SplitRecord(
             plan: plan, phase: .frozen, source: GroupOrigin(groupID: engine.group, splitIndex: change.index),
             founders: founders, namespaces: namespaces.map(\.number))
-        engine.freezeForSplit()
+        engine.splits.freeze()
         change.effects.append(.ownershipChanged)
         return .done
     }
@@ -32,16 +32,17 @@ extension ExecutionCommand.EndSplit: GroupCommand {
         if let open = engine.split, open.phase == .frozen, open.plan == plan || engine.injectedBugs.ignoresPlanIDs {
             record = open
             if open.plan == engine.group {
-                if isCommitted { engine.takeOver(open, &change) }
+                if isCommitted { engine.splits.takeOver(open, &change) }
             } else if isCommitted || engine.injectedBugs.dropsWithoutCommit {
-                engine.giveUp(open.namespaces.compactMap { engine.namespaces[held: $0]?.record }, to: plan, &change)
+                engine.splits.giveUp(
+                    open.namespaces.compactMap { engine.namespaces[held: $0]?.record }, to: plan, &change)
             } else {
-                engine.thaw()
+                engine.splits.thaw()
             }
         } else {
             // The plan never froze here: it was aborted before, or this state is of a recovered replica that has missed it.
-            guard engine.takes(plan: plan) else { throw .outdated }
-            if isCommitted { engine.giveUp(namespaces, to: plan, &change) }
+            guard engine.splits.takes(plan: plan) else { throw .outdated }
+            if isCommitted { engine.splits.giveUp(namespaces, to: plan, &change) }
         }
         (record.phase, record.namespaces) = (isCommitted ? .committed : .aborted, [])
         engine.split = record
@@ -74,33 +75,43 @@ extension ExecutionMachine {
         RunID(group: origins.first { index <= $0.splitIndex }?.groupID ?? group, index: index)
     }
 
+    var splits: Splits { Splits(engine: self) }
+}
+
+/// Changes which namespaces the group owns.
+struct Splits {
+    let engine: ExecutionMachine
+
+    private var group: GroupID { engine.group }
+    private var namespaces: Namespaces { engine.namespaces }
+
     fileprivate func takes(plan: GroupID) -> Bool {
-        split?.phase != .frozen && !awaitsCommit && plan > group
-            && (plan > split?.plan ?? group || injectedBugs.ignoresPlanIDs)
+        engine.split?.phase != .frozen && !engine.awaitsCommit && plan > group
+            && (plan > engine.split?.plan ?? group || engine.injectedBugs.ignoresPlanIDs)
     }
 
     /// What is frozen follows from the record of the split and from the group, because both sides load the same store.
-    func freezeForSplit() {
-        guard let split else { return }
-        if awaitsCommit {
+    func freeze() {
+        guard let split = engine.split else { return }
+        if engine.awaitsCommit {
             namespaces.freeze(namespaces.all.map(\.number))
-        } else if split.phase == .frozen, !injectedBugs.actsWhileFrozen {
+        } else if split.phase == .frozen, !engine.injectedBugs.actsWhileFrozen {
             namespaces.freeze(split.namespaces)
         }
     }
 
     fileprivate func thaw() {
         namespaces.thaw()
-        owners.thaw()
-        renewDeadlines()
+        engine.owners.thaw()
+        engine.renewDeadlines()
         // A search for due runs has passed over the frozen ones.
-        if !cache.isComplete { noteUncached(Deadline(milliseconds: 0, run: 0)) }
+        if !engine.cache.isComplete { engine.noteUncached(Deadline(milliseconds: 0, run: 0)) }
     }
 
     fileprivate func giveUp(_ moved: [NamespaceRecord], to plan: GroupID, _ change: inout Change) {
         // After a recovery the name or the number may be that of a namespace which the lost entries had deleted.
-        drop(moved.compactMap { namespaces[held: $0.number] ?? namespaces[$0.name] }, &change)
-        owners.dropFrozen()
+        engine.drop(moved.compactMap { namespaces[held: $0.number] ?? namespaces[$0.name] }, &change)
+        engine.owners.dropFrozen()
         for record in moved {
             namespaces.highestNumber = max(namespaces.highestNumber, record.number)
             if group == .firstWorkflows { namespaces.stubs.put(record.stub(in: plan)) }
@@ -109,10 +120,10 @@ extension ExecutionMachine {
 
     fileprivate func takeOver(_ split: SplitRecord, _ change: inout Change) {
         let moved = Set(split.namespaces)
-        drop(namespaces.held.filter { !moved.contains($0.number) }, &change)
+        engine.drop(namespaces.held.filter { !moved.contains($0.number) }, &change)
         for stub in namespaces.stubs.all { namespaces.stubs.remove(stub.number) }
-        variables.removeAll()
-        if let source = split.source { origins.append(source) }
+        engine.variables.removeAll()
+        if let source = split.source { engine.origins.append(source) }
         thaw()
     }
 }

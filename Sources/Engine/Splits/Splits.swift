@@ -105,7 +105,7 @@ struct Splits {
         engine.owners.thaw()
         engine.renewDeadlines()
         // A search for due runs has passed over the frozen ones.
-        if !engine.cache.isComplete { engine.noteUncached(Deadline(milliseconds: 0, run: 0)) }
+        if !engine.cache.isComplete { engine.noteUncached(.init(milliseconds: 0, run: 0)) }
     }
 
     fileprivate func giveUp(_ moved: [NamespaceRecord], to plan: GroupID, _ change: inout Change) {

@@ -124,7 +124,7 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     public static let actsWhileFrozen = NodeInjectedBugs(rawValue: 1 << 35)
     /// A read does not check after its read index that the group still owns the namespace (`NO_READ_CHECK`).
     public static let readsMovedRuns = NodeInjectedBugs(rawValue: 1 << 47)
-    /// The old leader waits for ever for a new group that cannot form (`NO_TIMEOUT`).
+    /// The old leader waits forever for a new group that cannot form (`NO_TIMEOUT`).
     public static let neverAbortsSplits = NodeInjectedBugs(rawValue: 1 << 50)
     /// A group acts on another group's request before it has reached its time (`NO_RECEIVE_STAMP`).
     public static let skipsTimeOfRequests = NodeInjectedBugs(rawValue: 1 << 51)

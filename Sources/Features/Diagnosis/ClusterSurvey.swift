@@ -20,7 +20,7 @@ final class ClusterSurvey {
     private static let lagEntryCountMax: UInt64 = 100_000
 
     /// The status advises a split of a group whose state store has this size.
-    static let splitAdviceByteCount: UInt64 = 200 << 30
+    static let unsplitByteCountMax: UInt64 = 200 << 30
 
     private let node: NodeContext
     private unowned let router: Router
@@ -133,7 +133,7 @@ extension ClusterSurvey.Result {
     }
 
     private var splitAdvice: [String] {
-        highest(\.storeBytes).filter { $0.value >= ClusterSurvey.splitAdviceByteCount }.map {
+        highest(\.storeBytes).filter { $0.value >= ClusterSurvey.unsplitByteCountMax }.map {
             "Group \($0.group) stores \($0.value >> 30) GiB, so replacing a node or restoring takes long. "
                 + "Move namespaces to new nodes with 'raftoral group split \($0.group)', or shorten their retention."
         }

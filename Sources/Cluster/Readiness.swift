@@ -26,7 +26,8 @@ final class Readiness {
     private let disk: DiskMonitor
     private let reconciler: MembershipReconciler
     private let local: LocalGroup
-    private let router: Router
+    /// The router keeps a handler that keeps this.
+    private unowned let router: Router
     private let server: GRPCServer
     private let fence: Fence
     private var states = FlatMap<GroupID, GroupState>()
@@ -48,7 +49,8 @@ final class Readiness {
         self.groups = groups.filter { $0.id != .spare }
         self.disk = disk
         self.reconciler = reconciler
-        (self.router, server) = (router, router.server)
+        self.router = router
+        server = router.server
     }
 
     /// Empty: ready. In plain words what is missing.

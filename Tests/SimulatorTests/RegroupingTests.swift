@@ -90,6 +90,22 @@ final class RegroupingTests: ClusterOfGroups {
         XCTAssertNil(former)
     }
 
+    func testANodeReleasesTheStateOfItsFormerGroup() throws {
+        try prepare()
+        let plan = try plan()
+        waitUntilFrozen()
+        weak var router: AnyObject?
+        weak var machine: AnyObject?
+        if let cluster = machines[3].node?.cluster {
+            router = cluster.router
+            machine = cluster.machine
+        }
+        XCTAssertEqual(group(of: 3), .firstWorkflows)
+        waitUntilServing(plan)
+        waitUntil("the former router is released") { router == nil }
+        waitUntil("the former machine is released") { machine == nil }
+    }
+
     func testANodeThatMissedTheSplitStartsEmptyAndCompletesTheMajority() throws {
         try prepare()
         let plan = try plan()

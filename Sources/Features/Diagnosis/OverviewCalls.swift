@@ -18,7 +18,12 @@ struct OverviewCalls {
                 .permissionDenied, "the overview needs the role reader for the namespace '\(name.prefix(255))'")
         }
         var (overview, nodes): (GetOverviewResponse?, ClusterSurvey.Result?) = (nil, nil)
-        func answer() { if let overview, let nodes { call.respond(complete(overview, nodes, request, for: call)) } }
+        // The wait for a silent member may outlast this node's change of its group, which releases the router.
+        let kept: Router = router
+        func answer() {
+            guard let overview, let nodes else { return }
+            withExtendedLifetime(kept) { call.respond(complete(overview, nodes, request, for: call)) }
+        }
         func take(_ found: GetOverviewResponse) {
             overview = found
             answer()

@@ -372,3 +372,24 @@ def test_open_addresses_are_warned_of(processes):
     logged(warned, "no TLS: whoever reaches this address or its network can read and change everything")
     quiet = start(processes, "--bootstrap", "--data-dir", "quiet")
     assert "no TLS" not in quiet.err.text
+
+
+def test_tls_and_tokens_outlast_a_change_of_the_group(processes, certs, tmp_path):
+    (tmp_path / "admin").write_text("secret-of-root")
+    (tmp_path / "access").write_text(f"token root sha256:{hashlib.sha256(b'secret-of-root').hexdigest()} admin")
+    (tmp_path / "token").write_text("a-token-of-the-cluster")
+    flags = [*server_flags(certs), "--access-file", tmp_path / "access", "--cluster-token-file", tmp_path / "token"]
+    first = start(processes, "--bootstrap", *flags)
+    spare = start(processes, "--peers", first.address, "--spare", *flags)
+
+    def run(node, *words):
+        code, out, err = processes.run(*words, "--address", node.address, "--tls-ca", certs / "ca.pem", "--token-file", tmp_path / "admin")
+        assert code == 0, out + err
+
+    run(spare, "group", "split", 1, "--namespace", "default", "--nodes", 2)
+    run(spare, "variable", "put", "k", "v")
+    run(first, "workflow", "list")
+    run(spare, "backup", "--out", tmp_path / "backup")
+    with channel(spare, certs / "ca.pem") as secure:
+        assert failure(lambda: put(secure)).code() == grpc.StatusCode.UNAUTHENTICATED
+    assert failure(lambda: put(spare.channel)).code() == grpc.StatusCode.UNAVAILABLE

@@ -13,9 +13,11 @@ package struct CommandSummary {
     package private(set) var target = ""
     /// Whether it deletes, terminates, resets or cancels something, begins a batch job, or changes a retention.
     package private(set) var isDestructive = false
+    private let group: GroupID
 
     /// Nil unless the payload of the entry is a command.
-    package init?(_ payload: ArraySlice<UInt8>) {
+    package init?(_ payload: ArraySlice<UInt8>, of group: GroupID) {
+        self.group = group
         guard let command = payload.withUnsafeBytes({ try? Command(decoding: $0) }) else { return nil }
         guard case .execution(let input) = command else {
             name = Self.caseName(of: command)
@@ -151,7 +153,9 @@ package struct CommandSummary {
     /// The cluster's own commands leave the namespace empty, whichever one the run is in.
     private mutating func concerns(_ run: LogIndex?) {
         if namespace == defaultNamespace { namespace = "" }
-        if let run { target = "run \(RunID(group: .firstWorkflows, index: run))" }
+        guard let run else { return }
+        // A run id names the group in which the run began. Only in group 1 does the entry tell that.
+        target = group == .firstWorkflows ? "run \(RunID(group: group, index: run))" : "the run of entry \(run)"
     }
 
     private static func caseName(of value: Any) -> String {

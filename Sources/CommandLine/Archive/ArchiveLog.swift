@@ -45,7 +45,9 @@ extension ArchiveCommand {
         private func show(_ item: LogScan.Item, by printer: RowPrinter) {
             switch item {
             case .proposal(let point, let payload):
-                guard let command = CommandSummary(payload), command.isDestructive || !destructive else { return }
+                guard let command = CommandSummary(payload, of: printer.group ?? GroupID(options.onlyGroup ?? 1)),
+                    command.isDestructive || !destructive
+                else { return }
                 printer.print(command, at: point)
             case .gap(let gap):
                 Console.error("! The archive lacks the entries after \(gap.beforeGap) up to \(gap.end).")
@@ -74,7 +76,7 @@ private final class RowPrinter {
     private let encoder = JSONEncoder()
     /// The last element of the array has no comma, so each waits for the next.
     private var element: String?
-    private var group: GroupID?
+    private(set) var group: GroupID?
 
     init(_ format: OutputFormat) {
         self.format = format

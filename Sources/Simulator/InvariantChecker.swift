@@ -143,6 +143,9 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
         groups = GroupChecker(self)
     }
 
+    /// A recovered group continues after the last term of one log, which a lost node may have passed.
+    func forgetTerms(of group: GroupID) { leaders = leaders.filter { $0.key.group != group } }
+
     /// A restore takes the runs back in time, so they may record other results and end again.
     func forgetRuns() { (records, endings, logs) = ([:], [:], [:]) }
 

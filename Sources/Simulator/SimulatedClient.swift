@@ -267,7 +267,9 @@ final class SimulatedClient {
 
     /// Forgets the workflows that began after the backup, and waits again for those that were open in it.
     func resume(afterRestoreOf backupIndex: LogIndex, _ node: Node) {
-        workflows.removeAll { $0.run?.index ?? 0 > backupIndex }
+        workflows.removeAll { started in
+            started.run.map { $0.index > backupIndex || $0 != node.workflows.engine.runID(at: $0.index) } ?? false
+        }
         for (index, started) in workflows.enumerated() {
             guard let id = started.run, let run = node.observedRun(id),
                 !run.status.isEnded || run.endedIndex > backupIndex

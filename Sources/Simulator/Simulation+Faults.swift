@@ -12,6 +12,8 @@ extension Simulation {
         var choice = SeededRandom(seed: fault.choice)
         guard let victim = chosen ?? choice.pick(up) else { return }
         let other = choice.pick(up.filter { $0 !== victim })
+        // An operator who recovers a group changes nothing else.
+        if groups?.disasters.isUnderWay == true, fault.kind.changesMembers { return }
         switch fault.kind {
         case .kill:
             victim.end(silently: false, losesUnsynced: false)
@@ -65,8 +67,13 @@ extension Simulation {
         case .olderDisk: copyDisk(of: victim, .older, fault, &choice)
         case .replaceNode: replaceNode(&choice)
         case .moveNode: moveNode(&choice, after: fault.duration)
-        case .backUp: backups.fetch(from: victim)
-        case .loseMajority: disasters.loseMajority(seed: choice.next())
+        case .backUp: if let groups { groups.disasters.backUp() } else { backups.fetch(from: victim) }
+        case .loseMajority:
+            if let groups {
+                groups.disasters.loseGroup(groups.anyGroup())
+            } else {
+                disasters.loseMajority(seed: choice.next())
+            }
         case .allDisksFull: fullDisks.begin()
         case .depose: deposesUntil = max(deposesUntil, world.now + fault.duration)
         case .clockJump:

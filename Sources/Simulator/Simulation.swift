@@ -73,7 +73,7 @@ final class Simulation {
         if options.hasGroups { drawn.adaptToGroups() }
         var profile = options.profile ?? drawn
         profile.weights = options.weights ?? profile.weights
-        if options.hasGroups { for kind in Fault.Kind.operations { profile.weights[kind] = 0 } }
+        if options.hasGroups { profile.weights[.allDisksFull] = 0 }
         if let scenarios = options.onlyScenarios {
             (profile.workers, profile.scenarios, profile.scenarioPauseMilliseconds) = (nil, scenarios, 500)
         }
@@ -347,12 +347,20 @@ final class Simulation {
     /// A new cluster begins with the newest backup. The workers keep running, and the workflows that were open then end again.
     private func restoreBackup() {
         // A restore repeats steps, which the outside systems of a program's own workflows need not expect.
-        guard checker.violation == nil, options.register == nil, let backup = backups.newest else { return }
+        guard checker.violation == nil, options.register == nil,
+            let parts = groups?.disasters.newest?.parts ?? backups.newest.map({ [GroupID.firstWorkflows: $0] })
+        else { return }
         damage = nil
-        disasters.restore(backup)
         workers?.willRestore()
-        pass(.seconds(options.recoverySeconds)) { !disasters.isUnderWay && active.first?.node != nil }
-        guard let node = active.first?.node else { return checker.fail("liveness", whatIsMissing) }
+        if let backup = backups.newest { disasters.restore(backup) } else { groups?.disasters.restore() }
+        pass(.seconds(options.recoverySeconds)) {
+            !disasters.isUnderWay && active.contains(where: \.hasDefaultNamespace)
+        }
+        guard let node = active.first(where: { $0.hasDefaultNamespace })?.node,
+            let backup = parts[node.workflows.group.id]
+        else {
+            return checker.fail("liveness", whatIsMissing)
+        }
         for client in clients { client.resume(afterRestoreOf: backup.index, node) }
         workers?.resume(afterRestoreOf: backup.index, node)
         awaitRecovery()

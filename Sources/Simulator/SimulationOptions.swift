@@ -233,6 +233,8 @@ public struct Fault: Sendable, CustomStringConvertible {
 
         static let operations: [Kind] = [.backUp, .loseMajority, .allDisksFull]
 
+        var changesMembers: Bool { [.addNode, .removeNode, .flipByte, .copyDisk, .olderDisk].contains(self) }
+
         /// What any seed may draw. Others would change the course of every seed that is written down somewhere.
         static let drawn = allCases.filter {
             ![.flipByte, .copyDisk, .olderDisk, .depose, .replaceNode, .moveNode].contains($0)

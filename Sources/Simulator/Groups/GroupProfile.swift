@@ -26,10 +26,10 @@ struct GroupProfile: Sendable {
     init(drawnFrom random: inout SeededRandom) {
         nodeCount = random.chance(perMille: 300) ? 1 : 3
         groupCountMax = nodeCount == 1 ? random.draw(3...5) : random.draw(2...3)
-        pauseMilliseconds = random.drawLogarithmic(1_000...6_000)
-        addPerMille = random.pick([0, 150, 400]) ?? 0
-        abortPerMille = random.pick([0, 100, 300]) ?? 0
-        faultPerMille = random.pick([0, 150, 400]) ?? 0
+        pauseMilliseconds = random.drawLogarithmic(700...4_000)
+        addPerMille = random.pick([0, 100, 250]) ?? 0
+        abortPerMille = random.pick([0, 200, 500]) ?? 0
+        faultPerMille = random.pick([100, 250, 500]) ?? 0
         echoPerMille = random.pick([0, 300]) ?? 0
     }
 }
@@ -38,6 +38,8 @@ extension FaultProfile {
     /// Scenarios follow each other closely, so that a split meets one. The lighter load pays for them and for the further nodes.
     mutating func adaptToGroups() {
         driftPartsPerMillionMax = min(driftPartsPerMillionMax, GroupProfile.driftPartsPerMillionMax)
+        // A split begins only while all its nodes are well. Further faults aim at its steps.
+        pauseMillisecondsMean = max(pauseMillisecondsMean, 1_000)
         thinkMilliseconds = max(thinkMilliseconds, 500)
         let workerThinkMilliseconds = 4 * thinkMilliseconds
         workers?.thinkMilliseconds = workerThinkMilliseconds

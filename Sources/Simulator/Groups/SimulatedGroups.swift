@@ -11,6 +11,7 @@ final class SimulatedGroups {
     static let tenant = "tenant"
 
     let profile: GroupProfile
+    let disasters: GroupDisasters
     private(set) var ledgers: [Ledger] = []
     /// A story hears of each step just after the turn in which a node has taken it.
     var onStep: (GroupChecker.Step, GroupRecord) -> Void = { _, _ in }
@@ -20,6 +21,7 @@ final class SimulatedGroups {
 
     private static let aimedFaults: [Fault.Kind] = [
         .kill, .powerLoss, .shutDown, .pause, .isolate, .split, .slowDisk, .diskFull, .diskError, .allLosePower,
+        .loseMajority,
     ]
 
     /// Returns nil if the cluster keeps its one group.
@@ -27,7 +29,7 @@ final class SimulatedGroups {
         guard simulation.options.hasGroups else { return nil }
         var random = simulation.world.random("groups")
         profile = simulation.options.groupProfile ?? GroupProfile(drawnFrom: &random)
-        (self.simulation, self.random) = (simulation, random)
+        (self.simulation, self.random, disasters) = (simulation, random, GroupDisasters(simulation))
     }
 
     private var truth: GroupChecker { simulation.checker.groups }
@@ -54,7 +56,7 @@ final class SimulatedGroups {
 
     /// No split is open, and each node runs the group that the membership gives it.
     var isSettled: Bool {
-        membership.groups.allSatisfy(\.isSettled) && !truth.isAnyFrozen
+        membership.groups.allSatisfy(\.isSettled) && !truth.isAnyFrozen && !disasters.isUnderWay
             && simulation.active.allSatisfy { $0.node != nil && ($0.workflowGroup?.id ?? .spare) == group(of: $0) }
     }
 
@@ -150,6 +152,9 @@ final class SimulatedGroups {
             let repeats = step == .regrouping || step == .founded ? profile.nodeCount : 1
             if random.chance(perMille: profile.abortPerMille / repeats) { ask(AbortSplitRequest(groupID: plan)) }
             if random.chance(perMille: profile.faultPerMille / repeats) { strike(record, node) }
+            if step == .frozen || step == .decided, simulation.profile.weights[.backUp, default: 0] > 0 {
+                disasters.backUp()
+            }
             if random.chance(perMille: profile.echoPerMille), let earlier = random.pick(membership.groups) {
                 echo(earlier, isEnd: random.chance(perMille: 500))
             }

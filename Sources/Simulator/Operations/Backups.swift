@@ -18,21 +18,33 @@ final class Backups {
     private unowned let simulation: Simulation
     /// The one that the simulation restores at its end.
     private(set) var newest: Backup?
-    private(set) var isFetching = false
+    private var fetchCount = 0
 
     private static let callTimeout = Nanoseconds.seconds(10)
 
     init(_ simulation: Simulation) { self.simulation = simulation }
 
+    var isFetching: Bool { fetchCount > 0 }
+
     /// Does nothing while another backup is under way. A backup whose call fails is given up.
     func fetch(from member: SimulatedMember) {
-        guard !isFetching, member.state == .running, simulation.damage?.member !== member,
+        if !isFetching { fetch(from: member, cut: nil, didBegin: {}, completion: { [self] in newest = $0 }) }
+    }
+
+    /// - Parameter cut: the member's group, and the time of a backup of several groups.
+    func fetch(
+        from member: SimulatedMember, cut: (group: GroupID, milliseconds: Int64)?, didBegin: @escaping () -> Void,
+        completion: @escaping (Backup) -> Void
+    ) {
+        guard member.state == .running, simulation.damage?.member !== member,
             simulation.diskCopy == nil
         else { return }
-        isFetching = true
-        let checker = simulation.checker
-        let (disk, acknowledged) = (member.disk.copy(), checker.entries.last?.index ?? 0)
-        let request = BeginBackupRequest(acceptsHeadLast: acknowledged.rawValue % 2 == 0)
+        fetchCount += 1
+        let (checker, group) = (simulation.checker, cut?.group ?? .firstWorkflows)
+        let (disk, acknowledged) = (member.disk.copy(), checker.entries(of: group).last?.index ?? 0)
+        let request = BeginBackupRequest(
+            acceptsHeadLast: acknowledged.rawValue % 2 == 0, groupID: cut?.group ?? 0,
+            cutMilliseconds: cut?.milliseconds ?? 0)
         simulation.operators.connect(to: member.address) { [self] client in
             client.call(
                 ClusterServicePath.beginBackup, request, BeginBackupResponse.self,
@@ -40,7 +52,8 @@ final class Backups {
             ) { [self] result in
                 guard let begun = try? result.get() else { return giveUp(client, "\(result)") }
                 let index = begun.appliedIndex
-                if index < acknowledged {
+                didBegin()
+                if index < acknowledged, cut == nil {
                     checker.fail(Self.rule, "it ends at index \(index), and \(acknowledged) was applied")
                 }
                 read(begun, after: [], client) { [self] file, isIntact in
@@ -53,8 +66,8 @@ final class Backups {
                     simulation.statistics.backups += 1
                     // A node that has just joined may have had no store to compare the backup with.
                     guard OfflineStore.exists(on: disk) else { return }
-                    let state = ExpectedState(index: index, earlierDisk: disk, entries: checker.entries)
-                    newest = Backup(file: file, state: state)
+                    let state = ExpectedState(index: index, earlierDisk: disk, entries: checker.entries(of: group))
+                    completion(Backup(file: file, state: state))
                 }
             }
         }
@@ -72,7 +85,7 @@ final class Backups {
             guard piece.data.isEmpty || !piece.head.isEmpty else {
                 return read(backup, after: file, client, completion: completion)
             }
-            isFetching = false
+            fetchCount -= 1
             let checksum = backup.sendsHeadLast ? piece.totalChecksum : backup.checksum
             completion(
                 piece.head + file.dropFirst(piece.head.count), StateFiles.checksumOf(file + piece.head) == checksum)
@@ -85,7 +98,7 @@ final class Backups {
 
     private func giveUp(_ client: NodeClient, _ reason: String) {
         simulation.operators.log.record("gives up a backup: \(reason)")
-        isFetching = false
+        fetchCount -= 1
         client.close()
     }
 }

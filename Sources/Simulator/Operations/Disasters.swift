@@ -23,20 +23,26 @@ final class Disasters {
         guard simulation.statistics.recoveries == 0, simulation.areMembersSteady else { return }
         simulation.statistics.recoveries += 1
         replaceCluster(rule: Self.recoveryRule) { [self] lost, first in
-            let survivors = lost.compactMap { member in
-                (try? lastEntry(on: member.disk.copy())).map { (member: member, last: $0) }
-            }
-            let applied = simulation.checker.entries.last?.index ?? 0
-            guard let best = survivors.max(by: { ($0.last.term, $0.last.index) < ($1.last.term, $1.last.index) }),
-                best.last.index >= applied
-            else { throw Problem("the logs end at \(survivors.map(\.last)), and \(applied) was applied") }
-            simulation.operators.log.record("recovers the disk of \(best.member.host) at index \(best.last.index)")
-            first.disk.replaceContents(with: best.member.disk)
-            let recovery = try open(first.disk)
+            let recovery = try openNewest(of: lost, in: .firstWorkflows, on: first)
             defer { recovery.close() }
             return try await recovery.carryOut(
                 address: first.address, disk: first.disk, work: simulation.operators.loop, randomSeed: seed)
         }
+    }
+
+    /// Gives `first` the disk with the newest log of the group.
+    func openNewest(of lost: [SimulatedMember], in group: GroupID, on first: SimulatedMember) throws -> ClusterRecovery
+    {
+        let survivors = lost.compactMap { member in
+            (try? lastEntry(of: group, on: member.disk.copy())).map { (member: member, last: $0) }
+        }
+        let applied = simulation.checker.entries(of: group).last?.index ?? 0
+        guard let best = survivors.max(by: { ($0.last.term, $0.last.index) < ($1.last.term, $1.last.index) }),
+            best.last.index >= applied
+        else { throw Problem("the logs end at \(survivors.map(\.last)), and \(applied) was applied") }
+        simulation.operators.log.record("recovers the disk of \(best.member.host) at index \(best.last.index)")
+        first.disk.replaceContents(with: best.member.disk)
+        return try open(first.disk)
     }
 
     private var limits: Limits { simulation.limits(of: 0) }
@@ -47,10 +53,10 @@ final class Disasters {
             limits: limits)
     }
 
-    private func lastEntry(on disk: FaultDisk) throws -> LogPoint? {
+    private func lastEntry(of group: GroupID, on disk: FaultDisk) throws -> LogPoint? {
         let recovery = try open(disk)
         defer { recovery.close() }
-        return recovery.report.groups.first { $0.group == .firstWorkflows }?.last
+        return recovery.report.groups.first { $0.group == group }?.last
     }
 
     // MARK: - `raftoral restore`

@@ -7,7 +7,7 @@ final class OperatorMachine {
     let log: EventLog
     let loop: SimulatedLoop
     private unowned let simulation: Simulation
-    private let environment: Environment
+    let environment: Environment
     private var random: SeededRandom
     private var script: Script?
     private var clients: [ScenarioClient] = []

@@ -138,6 +138,8 @@ final class GroupChainsTests: XCTestCase {
     func testAPromotionAsksBeforeItLosesMuchAndStopEntriesLoseNothing() throws {
         try ReplayBench.run { bench in
             try await bench.split()
+            let early = await bench.promote([try await bench.follow()], .stopEntries([1: 10, 2: 41]))
+            XCTAssert(early.contains("before the stop entry 41"), early)
             try await bench.beginSecondGroup(upTo: 41)
             let reports = [try await bench.follow(1), try await bench.follow(2)]
             let cases: [(Promotion.Proof, String)] = [

@@ -42,12 +42,17 @@ package struct Promotion {
 
     /// Returns the `outcome`. That may be an earlier one, which names other standbys. It can be repeated after an error.
     package func seal(_ proof: Proof) async throws(ArchiveError) -> ObjectHeader {
-        let first = try await seal(chain, after: try await chain.authenticEnd()) { last throws(ArchiveError) in
+        let (newest, chains) = (try await chain.authenticEnd(), GroupChains(chain))
+        if case .stopEntries = proof, newest.kind != .seal, !newest.branches.isEmpty {
+            // A chain cannot begin after the seal of its parent, so its stop entry would never be archived.
+            try await chains.refresh()
+            for part in chains.parts { try check(proof, of: part.group, endingIn: part.end) }
+        }
+        let first = try await seal(chain, after: newest) { last throws(ArchiveError) in
             try draft(after: last, proof)
         }
         if let outcome = try await Self.outcome(of: chain, endingIn: first) { return outcome }
         // A chain may announce further groups until it is sealed.
-        let chains = GroupChains(chain)
         repeat {
             for part in chains.parts where part.end?.kind != .seal {
                 let end = part.end == nil ? ObjectHeader(.entries) : try await part.chain.authenticEnd()

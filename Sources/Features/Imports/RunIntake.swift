@@ -153,7 +153,12 @@ final class RunIntake: GroupService {
         guard let reading = line.first?.reading else { return }
         workflows.node.environment.work.perform {
             reading.changes()
-        } completion: { [self] changes in
+        } completion: { [self, node = workflows.node] changes in
+            // A node that changes its group has ended the calls, and releases `workflows`.
+            guard node.phase != .stopped else {
+                line.removeAll()
+                return
+            }
             let first = line.popFirst()
             readFirst()
             first?.completion(changes)
@@ -165,7 +170,8 @@ final class RunIntake: GroupService {
         guard let zone = changes.compactMap(\.zone).first(where: { zones.rules(of: $0) == nil }) else {
             return RunProposals(changes, in: namespace, for: call, workflows.group, admission).advance()
         }
-        workflows.zones.load(zone, for: call) { [self] problem in
+        workflows.zones.load(zone, for: call) { [self, node = workflows.node] problem in
+            guard node.phase != .stopped else { return }
             if call.accept(unless: problem) { propose(changes, in: namespace, for: call) }
         }
     }

@@ -196,6 +196,18 @@ public final class DataDirectory {
         }
     }
 
+    /// Removes the closed state store of a group that the identity does not name, and the files beside it. Blocks.
+    package func dropStore(of group: GroupID) throws(StorageError) {
+        invariant(identity?.groups.contains(group) == false, "a node keeps the stores of its groups")
+        let (store, image) = ("\(group)\(StateStore.suffix)", "\(group)-")
+        let names = try disk.names(in: statePath).filter { $0.hasPrefix(store) || $0.hasPrefix(image) }
+        guard !names.isEmpty else { return }
+        try onDisk { () throws(DiskError) in
+            for name in names { try disk.remove(filePath(statePath, name)) }
+            try disk.synchronizeDirectory(statePath)
+        }
+    }
+
     /// Removes what an earlier life has left of backups. Blocks.
     public func dropBackups() throws(StorageError) {
         try onDisk { () throws(DiskError) in try removeFiles(in: backupPath) }

@@ -189,6 +189,33 @@ final class RegroupingTests: ClusterOfGroups {
         XCTAssertNil(machines[5].stopReason)
     }
 
+    func testALearnerOfAnAbortedPlanDeletesTheCopyThatFillsItsDisk() throws {
+        try prepare()
+        _ = try plan()
+        machines[4].end()
+        letTimePass(.seconds(55))
+        XCTAssertEqual(group(of: 5), 1)
+        waitUntilRegrouping(5)
+        let disk = machines[5].disk
+        disk.limitCapacity(to: disk.usedByteCount + 2_048)
+        waitUntil("the copy is deleted") { !disk.paths.contains { $0.hasSuffix("/1.state") } }
+        disk.limitCapacity(to: nil)
+        waitUntil("the node is spare") { group(of: 5) == GroupID.spare }
+        XCTAssertNil(machines[5].stopReason)
+    }
+
+    func testASpareNodeMakesItsDamagedEmptyStoreAnew() throws {
+        let id = try addSpares(1)[0]
+        letTimePass(.seconds(1))
+        machines[3].end()
+        let disk = machines[3].disk
+        let note = try XCTUnwrap(disk.paths.first { $0.hasSuffix("/\(GroupID.spare).state") }) + ".damaged"
+        disk.setContents(note, Array("0 a page has a wrong checksum".utf8))
+        try restart(3)
+        XCTAssertEqual(machines[3].node?.id, id)
+        XCTAssertNil(disk.contents(note))
+    }
+
     func testAShutdownDuringTheSwitchStartsNoOtherCluster() throws {
         try prepare()
         let plan = try plan()

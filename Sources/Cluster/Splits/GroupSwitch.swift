@@ -20,11 +20,13 @@ struct NextReplica {
     var isFounding: Bool { if case .empty = origin { false } else { true } }
 }
 
-/// Changes the group of a closed node in its data directory. A crash leaves the directory as it was, or with the whole change.
+/// Changes the group of a closed node in its data directory. A crash leaves the directory as it was, or with the new group.
 ///
 /// The next set of data has group 0's applied state, which has caused the change, and its later entries, term and vote. So the node
 /// keeps its promises there, and never returns to an earlier replica.
 struct GroupSwitch {
+    private typealias Prepared = (data: DataDirectory.NextData, head: StateHead?)
+
     let next: NextReplica
     let membership: RaftGroup
     let former: RaftGroup
@@ -35,14 +37,7 @@ struct GroupSwitch {
     /// - Parameter isCancelled: asked before the switch, which is then left out.
     func perform(as identity: NodeIdentity, unless isCancelled: () -> Bool) async throws(NodeError) {
         let directory = starter.dataDirectory
-        let data = try onStorage { () throws(StorageError) in try directory.prepareNextData() }
-        var records = try carryMembership(to: data)
-        let head = try found(in: data)
-        if let first = head?.metadata {
-            let hardState = HardState(term: first.term, vote: .none, commit: first.index)
-            records += [.snapshot(next.group, first), .hardState(next.group, hardState)]
-        }
-        try await write(records, to: data)
+        let (data, head) = try await prepareMakingRoom(as: identity)
         if isCancelled() { throw .stopped }
         if let head {
             let source: GroupID? = if case .split = next.origin { former.id } else { nil }
@@ -53,6 +48,37 @@ struct GroupSwitch {
         var identity = identity
         identity.groups = next.group == .spare ? [.membership] : [.membership, next.group]
         try onStorage { () throws(StorageError) in try directory.use(data, as: identity) }
+    }
+
+    /// The copy of an aborted split may have taken the space that the switch needs. No majority has counted on a learner, so it
+    /// then becomes spare within its present set of data. A start after a crash removes the rest.
+    private func prepareMakingRoom(as identity: NodeIdentity) async throws(NodeError) -> Prepared {
+        do throws(NodeError) { return try await prepare() } catch {
+            guard case .storage(let cause) = error, case .noSpace = cause, next.group == .spare, former.isAbandoned
+            else { throw error }
+        }
+        let directory = starter.dataDirectory
+        var spare = identity
+        spare.groups = [.membership]
+        try onStorage { () throws(StorageError) in
+            // This frees what the failed attempt has written.
+            _ = try directory.prepareNextData()
+            try directory.saveIdentity(spare)
+            try directory.dropStore(of: former.id)
+        }
+        return try await prepare()
+    }
+
+    private func prepare() async throws(NodeError) -> Prepared {
+        let data = try onStorage { () throws(StorageError) in try starter.dataDirectory.prepareNextData() }
+        var records = try carryMembership(to: data)
+        let head = try found(in: data)
+        if let first = head?.metadata {
+            let hardState = HardState(term: first.term, vote: .none, commit: first.index)
+            records += [.snapshot(next.group, first), .hardState(next.group, hardState)]
+        }
+        try await write(records, to: data)
+        return (data, head)
     }
 
     /// The log in memory has all that was reported as durable, and so all that the node has acknowledged.

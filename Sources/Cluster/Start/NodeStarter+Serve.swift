@@ -36,6 +36,7 @@ extension NodeStarter {
             throw .joinRefused(
                 reason: "its groups are \(identity.groups), and a node has group 0 and at most one other")
         }
+        if ids[1] == .spare { try await prepareSpare(opened) }
         let membership = MembershipMachine()
         membership.injectedBugs = configuration.injectedBugs
         var (groups, membershipEntries) = ([RaftGroup](), [Entry]())
@@ -75,6 +76,25 @@ extension NodeStarter {
                 stores: try groupStores(of: groups), groups: groups, membership: membership), self)
         try await run(cluster, members: members)
         return cluster
+    }
+
+    /// Frees what is left of a copy that `GroupSwitch` has given up on a full disk, and replaces an empty store that is damaged.
+    private func prepareSpare(_ opened: OpenedStorage) async throws(NodeError) {
+        for group in opened.recovered.keys.ordered() where group != .membership && group != .spare {
+            try onStorage { () throws(StorageError) in try dataDirectory.dropStore(of: group) }
+            guard let found = opened.recovered[group], let last = found.entries.last else { continue }
+            // These entries would keep their segments of the log for ever.
+            let end = SnapshotMetadata(index: last.index, term: last.term, confState: ConfState(voters: []))
+            var hardState = found.hardState
+            hardState.commit = last.index
+            try await opened.log.restart(group, after: end, hardState)
+        }
+        do throws(NodeError) { _ = try loadState(of: .spare) } catch {
+            guard case .storage(let cause) = error, case .damaged = cause else { throw error }
+            logger.warning("the empty store of this spare node is damaged, and is made anew: \(cause.finding)")
+            openedStores.removeValue(forKey: .spare)?.close()
+            try onStorage { () throws(StorageError) in try dataDirectory.dropStore(of: .spare) }
+        }
     }
 
     private func run(_ cluster: Cluster, members: Int?) async throws(NodeError) {

@@ -120,7 +120,9 @@ struct SimulatorCommand: ParsableCommand {
         if let injected { return try runInjected(InjectedBug.all[injected], first) }
         if injectedBugs { return try huntInjected() }
         if scale {
-            guard reportScale(seed: seed ?? 1, seconds: max(1, seconds ?? 3)) else { throw ExitCode.failure }
+            guard reportScale(seed: seed ?? 1, seconds: max(1, seconds ?? 3), printsEvents: events) else {
+                throw ExitCode.failure
+            }
             return
         }
         let count = self.count ?? (speed ? UInt64(processCount) : 1)

@@ -20,6 +20,8 @@ final class GroupChecker {
     private unowned let checker: InvariantChecker
     private(set) var membership = MembershipState()
     private var owned: [GroupID: [Namespace.Number: String]] = [:]
+    /// What each plan moves. The membership forgets that after an abort.
+    private(set) var moving: [GroupID: [NamespacePlace]] = [:]
     private var splits: [GroupID: SplitState] = [:]
     /// The entry at which each plan froze its namespaces.
     private var freezes: [GroupID: (index: LogIndex, digest: UInt64)] = [:]
@@ -50,7 +52,7 @@ final class GroupChecker {
         let before = owned[entry.group] ?? [:]
         var now = Dictionary(uniqueKeysWithValues: machine.engine.namespaces.all.map { ($0.number, $0.name) })
         if let split = machine.split, split.phase == .frozen {
-            for place in membership.record(of: split.plan)?.namespaces ?? [] { now[place.number] = nil }
+            for place in moving[split.plan] ?? [] { now[place.number] = nil }
         }
         (owned[entry.group], endpointDigests[entry.group]) = (now, machine.engine.endpoints.digest)
         if now != before { checkOwners(entry.group) }
@@ -78,6 +80,7 @@ final class GroupChecker {
         for record in state.groups where record.isSplit && !record.isSettled {
             let former = before.record(of: record.groupID)?.phase
             guard record.phase != former else { continue }
+            moving[record.groupID] = record.namespaces
             if former == .planned, record.phase == .serving, owned[record.groupID] == nil {
                 checker.fail(Self.copiesRule, "group \(record.groupID) has committed no entry")
             }

@@ -20,7 +20,8 @@ package struct ScaleMeasurement {
     /// Started in each group.
     package static let workflowsPerSecond: UInt64 = 100
 
-    package init(groupCount: Int, seed: UInt64, seconds: UInt64) {
+    /// - Parameter traceSink: gets the events of the measured time.
+    package init(groupCount: Int, seed: UInt64, seconds: UInt64, traceSink: ((String) -> Void)?) {
         var options = SimulationOptions(seed: seed)
         (options.clientCount, options.profile, options.groupProfile) = (0, .calm, GroupProfile())
         options.groupProfile?.ledgerPauseMilliseconds = nil
@@ -38,6 +39,7 @@ package struct ScaleMeasurement {
         for group in groups.membership.workflowGroups { simulation.operators.loop.deliver { load.begin(in: group) } }
         simulation.pass(.seconds(2))
         let (before, completed) = (simulation.active.map(Self.counts), load.completedCount)
+        simulation.world.traceSink = traceSink
         simulation.pass(.seconds(seconds))
         let after = simulation.active.map(Self.counts)
         let most = (0..<3).map { kind in (zip(before, after).map { $1[kind] - $0[kind] }.max() ?? 0) / Int(seconds) }

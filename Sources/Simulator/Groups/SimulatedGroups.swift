@@ -177,10 +177,11 @@ final class SimulatedGroups {
         guard plan.isSplit, plan.phase != .planned, let leader = simulation.leader(of: plan.sourceGroupID) else {
             return
         }
+        let places = truth.moving[plan.groupID] ?? []
         let entry: SplitEntry =
             isEnd
-            ? .end(plan: plan.groupID, isCommitted: plan.exists, namespaces: plan.namespaces)
-            : .split(plan: plan.groupID, founders: plan.founders, namespaces: plan.namespaces)
+            ? .end(plan: plan.groupID, isCommitted: plan.exists, namespaces: places)
+            : .split(plan: plan.groupID, founders: plan.founders, namespaces: places)
         leader.loop?.deliver {
             guard let cluster = leader.cluster else { return }
             cluster.group.propose(cluster.machine.payload(for: entry), nil, byteCountMax: .max) { _ in }

@@ -268,7 +268,8 @@ extension ClusterService {
             let silence = peers.lastHeard[member].map { Int64((now &- $0) / 1_000_000) } ?? -1
             return GroupReplica(
                 nodeID: member, isVoter: group.configuration.voters.contains(member),
-                matchIndex: progress[member]?.match ?? 0,
+                matchIndex: progress[member]?.match
+                    ?? (member == node.id && group.ownPlan != nil ? group.storedIndex : 0),
                 isRecentlyActive: member == node.id || progress[member]?.recentActive ?? false,
                 lastContactMilliseconds: member == node.id ? 0 : silence)
         }

@@ -121,7 +121,6 @@ final class ReplicaKeeper {
             stores.whenCurrent(.membership) { [weak self] _ in self?.followMembership() }
         }
         guard let plan = group.ownPlan.flatMap({ state.record(of: $0) }), plan.phase == .planned else { return }
-        storeApplied()
         guard membershipGroup.isLeader,
             let successor = membershipGroup.successor(where: {
                 !plan.founders.contains($0) && stores.disk.isHealthy($0)
@@ -132,6 +131,8 @@ final class ReplicaKeeper {
 
     /// Founders do not wait for an election timeout. They repeat their pre-votes, because the others may still be restarting.
     func tick() {
+        // A learner of a split keeps its store current, because calls will wait for its last batch.
+        if group.ownPlan != nil, !group.isAbandoned { storeApplied() }
         guard let count = founderTickCount else { return }
         guard group.core.term == group.appliedTerm, group.leader == .none, count < 4 * node.limits.raft.electionTicks
         else {

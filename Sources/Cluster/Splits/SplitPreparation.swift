@@ -11,7 +11,7 @@ final class SplitPreparation {
     private static let splitPatienceMilliseconds: UInt64 = 10_000
 
     private enum Lag: Comparable {
-        /// The node has applied what the leader had when it last asked.
+        /// The node is storing what the leader had when it last asked.
         case inStep
         case near
         case far
@@ -79,7 +79,7 @@ final class SplitPreparation {
             || now >= (steadySince ?? now) + .milliseconds(Self.splitSteadyMilliseconds)
     }
 
-    /// Raft tells only how far a node has written its log, and not how far it has applied it.
+    /// Raft tells only how far a node has written its log, and not how far it has applied and stored it.
     private func ask(_ founder: NodeID, completion: @escaping (Lag) -> Void) {
         guard let address = peers.address(of: founder), let match = local.raft.progress(of: founder)?.match, match > 0
         else {
@@ -98,7 +98,8 @@ final class SplitPreparation {
             }
             let hasApplied = replica.appliedIndex.rawValue >= applied - min(applied, limits.caughtUpEntryCount)
             guard hasApplied, local.raft.isCaughtUp(founder, limits: limits) else { return completion(.far) }
-            completion(replica.appliedIndex >= askedIndex ? .inStep : .near)
+            let stored = replica.replicas.first { $0.nodeID == founder }?.matchIndex ?? 0
+            completion(stored >= askedIndex ? .inStep : .near)
         }
     }
 

@@ -5036,7 +5036,7 @@ extension ClusterStatusRequest: ProtobufMessage {
 public struct GroupReplica: WireMessage {
     public var nodeID: NodeID
     public var isVoter: Bool
-    /// 0 when the answering node does not lead the group.
+    /// 0 unless the answering node leads. A learner of a split gives its own stored index.
     public var matchIndex: LogIndex
     public var isRecentlyActive: Bool
     /// Since the last message from it; -1 when not known.

@@ -2734,7 +2734,7 @@ struct  Raftoral__GroupReplica
   uint64_t node_id;
   protobuf_c_boolean voter;
   /*
-   * 0 when the answering node does not lead the group
+   * 0 unless the answering node leads. A learner of a split gives its own stored index
    */
   uint64_t match_index;
   protobuf_c_boolean recently_active;

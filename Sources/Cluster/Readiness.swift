@@ -21,6 +21,9 @@ final class Readiness {
         var heldUpTicks: UInt64 = 0
     }
 
+    /// Among several groups a node reads group 0 this much less often: it stays ready without that group, and all nodes ask one leader.
+    private static let membershipProbeFactor: UInt64 = 10
+
     private let node: NodeContext
     private let groups: [RaftGroup]
     private let disk: DiskMonitor
@@ -146,7 +149,8 @@ final class Readiness {
         var state = states[group.id] ?? GroupState()
         // A full disk has a rule of its own.
         let isExcused = disk.isFull
-        let probeTicks = ticks(node.limits.node.readinessProbeMilliseconds)
+        let isRare = group.id == .membership && local.membership.hasSeveralGroups
+        let probeTicks = ticks(node.limits.node.readinessProbeMilliseconds) * (isRare ? Self.membershipProbeFactor : 1)
         state.ticksSinceConfirmation = isExcused ? 0 : state.ticksSinceConfirmation + 1
         state.heldUpTicks = group.isAheadOfStore && !isExcused ? state.heldUpTicks + 1 : 0
         state.leaderlessTicks = group.leader == .none ? state.leaderlessTicks + 1 : 0

@@ -9,6 +9,7 @@ final class Mailbox {
     private let peers: PeerTable
     private let disk: DiskMonitor
     private let time: ClusterTime
+    private var learnerHeartbeats: [NodeID: (sentAt: Nanoseconds, commit: LogIndex)] = [:]
     weak var archive: ArchiveSource?
     /// What the next turn steps.
     var inbox = DoubleBuffer<(group: GroupID, message: Message)>()
@@ -25,6 +26,7 @@ final class Mailbox {
     @discardableResult
     func send(_ message: Message, of group: GroupID) -> Bool {
         guard node.phase != .stopped, let address = peers.address(of: message.to) else { return false }
+        if group == .membership, message.kind == .heartbeat, skipsHeartbeat(message) { return true }
         node.metrics.sent(message.kind)
         let condition = disk.advertisedCondition(node.clock.now)
         peers.links.send(
@@ -33,6 +35,23 @@ final class Mailbox {
             diskProblem: condition == .healthy ? "" : disk.advertisedProblem(condition, node.clock.now),
             archive: archive?.progress(with: message, of: group))
         return true
+    }
+
+    /// Raft sends heartbeats to all members for each read, and every node reads group 0, so their number would grow with the square of
+    /// the nodes. A learner confirms no read and starts no election: among several groups it gets half the usual rate, and all news.
+    private func skipsHeartbeat(_ heartbeat: Message) -> Bool {
+        guard peers.membership.state.hasSeveralGroups, !groups[0].configuration.isVoter(heartbeat.to) else {
+            return false
+        }
+        let (now, raft) = (node.clock.now, node.limits.raft)
+        let pause = Nanoseconds.milliseconds(raft.tickMilliseconds * UInt64(2 * raft.heartbeatTicks - 1))
+        if let last = learnerHeartbeats[heartbeat.to], last.commit == heartbeat.commit, now <= last.sentAt + pause {
+            return true
+        }
+        // This forgets former members.
+        if learnerHeartbeats.count > groups[0].configuration.learners.count { learnerHeartbeats = [:] }
+        learnerHeartbeats[heartbeat.to] = (now, heartbeat.commit)
+        return false
     }
 
     func record(_ envelope: RaftEnvelope) {

@@ -2,9 +2,9 @@
 /// interface is hidden behind `@_spi(Injected)`, and nothing else sets it.
 @_spi(Injected)
 public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
-    public let rawValue: UInt64
+    public let rawValue: UInt128
 
-    public init(rawValue: UInt64) { self.rawValue = rawValue }
+    public init(rawValue: UInt128) { self.rawValue = rawValue }
 
     /// A callback to a URL counts as delivered when no response has come.
     public static let dropsUnansweredCallbacks = NodeInjectedBugs(rawValue: 1 << 56)
@@ -132,4 +132,26 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     public static let skipsTimeOfAnswers = NodeInjectedBugs(rawValue: 1 << 54)
     /// A completion for another group counts as delivered when no answer has come (`NO_RETRY_MOVED`).
     public static let dropsUnansweredCompletions = NodeInjectedBugs(rawValue: 1 << 55)
+    /// A message that arrives again acts again (`NO_STORED_ANSWER`).
+    public static let forgetsAnswers = NodeInjectedBugs(rawValue: 1 << 64)
+    /// The new group of a split forgets the stored answers (`NO_INHERITED_ANSWERS`).
+    public static let dropsAnswersInSplit = NodeInjectedBugs(rawValue: 1 << 65)
+    /// A remote message is delivered locally if the group owns its receiver (`NO_STAYS_REMOTE`).
+    public static let deliversRemoteLocally = NodeInjectedBugs(rawValue: 1 << 66)
+    /// The watermark ignores the messages of all shards but the home (`NO_PLANNED_REPORT`).
+    public static let watermarkSkipsShards = NodeInjectedBugs(rawValue: 1 << 67)
+    /// A child's end does not wait for the answer to its start (`NO_CHILD_END_WAITS`).
+    public static let childEndOvertakesStart = NodeInjectedBugs(rawValue: 1 << 68)
+    /// A closed parent ignores a child whose start is answered late (`NO_LATE_CLOSE_POLICY`).
+    public static let missesLateChildren = NodeInjectedBugs(rawValue: 1 << 69)
+    /// The old group of a halving keeps its whole range.
+    public static let keepsWholeRange = NodeInjectedBugs(rawValue: 1 << 70)
+    /// A shard acts for the runs outside its range until it has dropped them.
+    public static let findsStrays = NodeInjectedBugs(rawValue: 1 << 71)
+    /// A notice of a task never expires.
+    public static let keepsNotices = NodeInjectedBugs(rawValue: 1 << 72)
+    /// Each shard takes a whole limit or quota for itself.
+    public static let limitsEachShard = NodeInjectedBugs(rawValue: 1 << 73)
+    /// Drainage counts only the runs of the home.
+    public static let drainsAtHome = NodeInjectedBugs(rawValue: 1 << 74)
 }

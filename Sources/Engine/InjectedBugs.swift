@@ -37,6 +37,28 @@ public struct EngineInjectedBugs: Sendable {
     public var ignoresPlanIDs = false
     /// The old group applies commands and deadlines of a frozen namespace.
     public var actsWhileFrozen = false
+    /// A message that arrives again acts again.
+    public var forgetsAnswers = false
+    /// The new group of a split forgets the stored answers.
+    public var dropsAnswersInSplit = false
+    /// A remote message is delivered locally if the group owns its receiver.
+    public var deliversRemoteLocally = false
+    /// The watermark ignores the messages of all shards but the home.
+    public var watermarkSkipsShards = false
+    /// A child's end does not wait for the answer to its start.
+    public var childEndOvertakesStart = false
+    /// A closed parent ignores a child whose start is answered late.
+    public var missesLateChildren = false
+    /// The old group of a halving keeps its whole range.
+    public var keepsWholeRange = false
+    /// A shard acts for the runs outside its range until it has dropped them.
+    public var findsStrays = false
+    /// A notice of a task never expires.
+    public var keepsNotices = false
+    /// Each shard takes a whole limit or quota for itself.
+    public var limitsEachShard = false
+    /// Drainage counts only the runs of the home.
+    public var drainsAtHome = false
 
     public init() {}
 }

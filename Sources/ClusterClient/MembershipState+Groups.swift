@@ -76,29 +76,3 @@ extension MembershipState {
     package func group(ofNamespace name: String) -> GroupID { NamespaceMap(claims).group(ofNamespace: name) }
     package func group(ofNamespace number: UInt32) -> GroupID { NamespaceMap(claims).group(ofNamespace: number) }
 }
-
-/// Where calls for a namespace go first. Only a group's own state says what it owns.
-package struct NamespaceMap {
-    private var byName: [UTF8Key: (number: UInt32, group: GroupID)] = [:]
-    private var byNumber: [UInt32: GroupID] = [:]
-
-    /// A name that is registered again gets a higher number, and a namespace moves only to a higher group.
-    package init(_ claims: [NamespaceClaims]) {
-        for claim in claims {
-            for place in claim.namespaces {
-                byNumber[place.number] = max(byNumber[place.number] ?? claim.groupID, claim.groupID)
-                if let known = byName[UTF8Key(place.name)], (known.number, known.group) > (place.number, claim.groupID)
-                {
-                    continue
-                }
-                byName[UTF8Key(place.name)] = (place.number, claim.groupID)
-            }
-        }
-    }
-
-    package func group(ofNamespace name: String) -> GroupID {
-        byName[UTF8Key(name.isEmpty ? defaultNamespace : name)]?.group ?? .firstWorkflows
-    }
-
-    package func group(ofNamespace number: UInt32) -> GroupID { byNumber[number] ?? .firstWorkflows }
-}

@@ -12,12 +12,25 @@ final class LocalCall<Response: WireMessage>: ServiceCall {
     var timer: (any ScheduledTimer)?
     /// Takes the call over when its namespace has moved.
     var onMoved: ((any ServiceCall) -> Void)?
+    var onShard: ((HashRange, GroupID) -> Void)?
+    /// The call that this one is a part of.
+    let client: (any ServiceCall)?
+    var isRepeated = false
     private let completion: (Answer) -> Void
 
-    init(trace: TraceContext?, completion: @escaping (Answer) -> Void) {
-        self.trace = trace
+    init(trace: TraceContext? = nil, for client: (any ServiceCall)? = nil, completion: @escaping (Answer) -> Void) {
+        (self.trace, self.client) = (trace ?? client?.trace, client)
         self.completion = completion
     }
+
+    var deadline: Nanoseconds? { client?.deadline }
+    var origin: Caller? { client?.origin }
+    var principal: [UInt8] { client?.principal ?? [] }
+    var lacksClusterRole: Bool { client?.lacksClusterRole ?? false }
+    var supportedFeatures: String { client?.supportedFeatures ?? "" }
+    var clientName: String { client?.clientName ?? "" }
+
+    func didReachShard(_ range: HashRange, in group: GroupID) { onShard?(range, group) }
 
     func respond(_ bytes: [UInt8]) {
         do {
@@ -42,7 +55,7 @@ final class LocalCall<Response: WireMessage>: ServiceCall {
     private func give(_ answer: Answer) {
         guard !isCancelled else { return }
         isCancelled = true
-        (onCancel, onMoved) = (nil, nil)
+        (onCancel, onMoved, onShard) = (nil, nil, nil)
         timer.take()?.cancel()
         completion(answer)
     }

@@ -36,6 +36,11 @@ package final class Route<Request: MethodRequest> {
     package var addNamespace: ((any ServiceCall, Request, _ then: @escaping (Request) -> Void) -> Void)?
     /// Completes such a request with the name that another group has found.
     package var setNamespace: ((inout Request, String) -> Void)?
+    /// Nil: the home of a spread namespace answers.
+    package var shardKey: ((Request) -> ShardKey)?
+    /// Takes a call for a spread namespace at the node that has got it, which may have no shard. A call with a target of its own
+    /// reaches the handler instead.
+    package var whenSpread: ((any ServiceCall, Request) -> Void)?
     /// For a call over the wire that has no deadline. Nil: the handler ends its waits itself, or is meant to keep waiting.
     package var timeoutMilliseconds: UInt64?
 

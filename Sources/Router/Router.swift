@@ -28,6 +28,9 @@ package final class Router {
     package var hasNamespace: (String) -> Bool = { $0 == defaultNamespace }
     package var standingOfName: (String) -> NamespaceStanding = { _ in .unknown }
     package var standingOfNumber: (UInt32) -> NamespaceStanding = { _ in .unknown }
+    /// The range of a namespace of which this node's group owns a shard.
+    package var rangeOfName: (String) -> HashRange? = { _ in nil }
+    package var rangeOfNumber: (UInt32) -> HashRange? = { _ in nil }
     /// The cluster has, or had, a node outside group 1. So all nodes understand `CallRouting`. Set it after `serveGroups`.
     package var isAmongGroups = false
     package var bugs = RoutingBugs()
@@ -280,19 +283,28 @@ package final class Router {
         _ request: Request, by routing: CallRouting?, trace: TraceContext?, timeout: Nanoseconds?,
         completion: @escaping (Result<Request.Answer, GRPCStatus>) -> Void
     ) -> () -> Void {
-        guard let route = routes[ObjectIdentifier(Request.self)] else {
-            completion(.failure(GRPCStatus(.unimplemented, "this node does not serve \(Request.methodPath)")))
+        begin(LocalCall(trace: trace, completion: completion), request, by: routing, timeout: timeout)
+    }
+
+    /// Nil until the method is served.
+    package func route<Request>(of _: Request.Type) -> Route<Request>? {
+        routes[ObjectIdentifier(Request.self)].map { unsafeDowncast($0, to: Route<Request>.self) }
+    }
+
+    func begin<Request: MethodRequest>(
+        _ call: LocalCall<Request.Answer>, _ request: Request, by routing: CallRouting?, timeout: Nanoseconds?
+    ) -> () -> Void {
+        guard let typed = route(of: Request.self) else {
+            call.fail(.unimplemented, "this node does not serve \(Request.methodPath)")
             return {}
         }
-        let call = LocalCall<Request.Answer>(trace: trace, completion: completion)
         call.timer = timeout.map { timeout in
             environment.clock.schedule(after: timeout) {
                 call.giveUp(GRPCStatus(.deadlineExceeded, "not within \(timeout / 1_000_000) ms"))
             }
         }
-        let typed = unsafeDowncast(route, to: Route<Request>.self)
         if isAmongGroups, routing != nil || typed.method.group != .own {
-            routeToGroup(call, request, typed, by: routing)
+            routeToGroup(call, request, typed, by: routing, byteCount: call.client == nil ? nil : 0)
         } else if let other = routing?.groupID, other > .firstWorkflows {
             call.fail(.unavailable, "this node has not heard of group \(other) yet: try again")
         } else {

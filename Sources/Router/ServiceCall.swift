@@ -43,6 +43,8 @@ package protocol ServiceCall: AnyObject {
     func forbidRepetition()
     /// The call was postponed, and has already counted for its quota.
     var isRepeated: Bool { get }
+    /// Among several groups, says which shard the answer that follows is from.
+    func didReachShard(_ range: HashRange, in group: GroupID)
     func respond(_ bytes: [UInt8])
     func fail(_ status: GRPCStatus)
     /// Without `details`, a caller of Temporal's API gets those that are usual for the status.
@@ -64,6 +66,7 @@ extension ServiceCall {
     package var isCongested: Bool { false }
     package var isRepeated: Bool { false }
     package func forbidRepetition() {}
+    package func didReachShard(_ range: HashRange, in group: GroupID) {}
     package func postpones(answerByteCount: Int) -> Bool { false }
     package func isAllowedByToken(in namespace: String, _ access: AccessControl) -> Bool { false }
     package func supports(_ feature: Substring) -> Bool {

@@ -61,6 +61,8 @@ package final class Workflows: GroupService {
             call.respond(dispatcher.pollers(detailing: name.isEmpty ? nil : engine.namespaces[name]?.number))
         }
         router.hasNamespace = { [machine] in machine.engine.namespaces[$0] != nil }
+        router.rangeOfName = { [machine] in machine.engine.namespaces[$0]?.range }
+        router.rangeOfNumber = { [machine] in machine.engine.namespaces[number: $0]?.range }
         router.standingOfName = { [machine] in machine.engine.namespaces.standing(of: $0) }
         router.standingOfNumber = { [machine] in machine.engine.namespaces.standing(of: $0) }
         router.admission.tenants.callsPerSecond = { [weak weakTarget] in

@@ -57,8 +57,17 @@ final class KnownGroups: GroupDirectory {
         return replicas
     }
 
-    func group(ofNamespace name: String) -> GroupID { peers.membership.group(ofNamespace: name) }
-    func group(ofNamespaceNumber number: UInt32) -> GroupID { peers.membership.group(ofNamespace: number) }
+    func group(ofNamespace name: String, hash: UInt64) -> GroupID {
+        peers.membership.namespaceMap.group(ofNamespace: name, hash: hash)
+    }
+
+    func group(ofNamespaceNumber number: UInt32, hash: UInt64) -> GroupID {
+        peers.membership.namespaceMap.group(ofNamespace: number, hash: hash)
+    }
+
+    func shards(ofNamespace name: String) -> [(range: HashRange, group: GroupID)] {
+        peers.membership.namespaceMap.shards(ofNamespace: name)
+    }
 
     var clusterID: String { local.node.clusterID }
     var ownGroup: GroupID? { local.servesOwnGroup ? local.id : nil }

@@ -201,7 +201,7 @@ final class MembershipMachine: StateMachine {
 
     func group(ofNamespace number: UInt32) -> GroupID { namespaceMap.group(ofNamespace: number) }
 
-    private var namespaceMap: NamespaceMap {
+    var namespaceMap: NamespaceMap {
         if let namespaces { return namespaces }
         let map = NamespaceMap(state.claims)
         namespaces = map

@@ -6182,7 +6182,7 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__limits_entr
   (ProtobufCMessageInit) raftoral__engine__namespace_record__limits_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[17] =
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[19] =
 {
   {
     "number",
@@ -6377,6 +6377,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "hash_range",
+    211,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, hash_range),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_strays",
+    212,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, has_strays),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "stub_task",
     220,
     PROTOBUF_C_LABEL_NONE,
@@ -6396,6 +6420,8 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   4,   /* field[4] = description */
   8,   /* field[8] = expired_milliseconds */
   15,   /* field[15] = group_id */
+  17,   /* field[17] = has_strays */
+  16,   /* field[16] = hash_range */
   2,   /* field[2] = id */
   13,   /* field[13] = journal */
   11,   /* field[11] = limits */
@@ -6406,7 +6432,7 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   12,   /* field[12] = reported_byte_count */
   7,   /* field[7] = retention_milliseconds */
   9,   /* field[9] = search_attributes */
-  16,   /* field[16] = stub_task */
+  18,   /* field[18] = stub_task */
 };
 static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[6 + 1] =
 {
@@ -6415,8 +6441,8 @@ static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges
   { 185, 13 },
   { 200, 14 },
   { 210, 15 },
-  { 220, 16 },
-  { 0, 17 }
+  { 220, 18 },
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor =
 {
@@ -6426,7 +6452,7 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor 
   "Raftoral__Engine__NamespaceRecord",
   "raftoral.engine",
   sizeof(Raftoral__Engine__NamespaceRecord),
-  17,
+  19,
   raftoral__engine__namespace_record__field_descriptors,
   raftoral__engine__namespace_record__field_indices_by_name,
   6,  raftoral__engine__namespace_record__number_ranges,

@@ -682,7 +682,7 @@ void   raftoral__describe_group_response__free_unpacked
   assert(message->base.descriptor == &raftoral__describe_group_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__namespace_place__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__namespace_place__field_descriptors[4] =
 {
   {
     "name",
@@ -720,8 +720,21 @@ static const ProtobufCFieldDescriptor raftoral__namespace_place__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "hash_range",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespacePlace, hash_range),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__namespace_place__field_indices_by_name[] = {
+  3,   /* field[3] = hash_range */
   2,   /* field[2] = id */
   0,   /* field[0] = name */
   1,   /* field[1] = number */
@@ -729,7 +742,7 @@ static const unsigned raftoral__namespace_place__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__namespace_place__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__namespace_place__descriptor =
 {
@@ -739,7 +752,7 @@ const ProtobufCMessageDescriptor raftoral__namespace_place__descriptor =
   "Raftoral__NamespacePlace",
   "raftoral",
   sizeof(Raftoral__NamespacePlace),
-  3,
+  4,
   raftoral__namespace_place__field_descriptors,
   raftoral__namespace_place__field_indices_by_name,
   1,  raftoral__namespace_place__number_ranges,

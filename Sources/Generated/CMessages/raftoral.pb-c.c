@@ -6251,7 +6251,7 @@ const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor =
   (ProtobufCMessageInit) raftoral__forwarded_call__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[16] =
+static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[18] =
 {
   {
     "group_id",
@@ -6445,11 +6445,36 @@ static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "hash",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "shard_need",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, shard_need),
+    &raftoral__shard_need__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__call_routing__field_indices_by_name[] = {
   14,   /* field[14] = client_name */
   1,   /* field[1] = cluster_id */
   0,   /* field[0] = group_id */
+  16,   /* field[16] = hash */
   2,   /* field[2] = is_abandoned_answer */
   3,   /* field[3] = is_for_leader */
   10,   /* field[10] = lacks_cluster_role */
@@ -6460,6 +6485,7 @@ static const unsigned raftoral__call_routing__field_indices_by_name[] = {
   8,   /* field[8] = needs_quota */
   15,   /* field[15] = obstacle_to_waiting */
   9,   /* field[9] = principal */
+  17,   /* field[17] = shard_need */
   13,   /* field[13] = supported_features */
   11,   /* field[11] = traceparent */
   12,   /* field[12] = tracestate */
@@ -6467,7 +6493,7 @@ static const unsigned raftoral__call_routing__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__call_routing__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 16 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor raftoral__call_routing__descriptor =
 {
@@ -6477,7 +6503,7 @@ const ProtobufCMessageDescriptor raftoral__call_routing__descriptor =
   "Raftoral__CallRouting",
   "raftoral",
   sizeof(Raftoral__CallRouting),
-  16,
+  18,
   raftoral__call_routing__field_descriptors,
   raftoral__call_routing__field_indices_by_name,
   1,  raftoral__call_routing__number_ranges,
@@ -6732,7 +6758,7 @@ const ProtobufCMessageDescriptor raftoral__find_task_response__descriptor =
   (ProtobufCMessageInit) raftoral__find_task_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__forwarded_answer__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__forwarded_answer__field_descriptors[11] =
 {
   {
     "response",
@@ -6854,6 +6880,18 @@ static const ProtobufCFieldDescriptor raftoral__forwarded_answer__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "hash_range",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ForwardedAnswer, hash_range),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__forwarded_answer__field_indices_by_name[] = {
   1,   /* field[1] = code */
@@ -6861,6 +6899,7 @@ static const unsigned raftoral__forwarded_answer__field_indices_by_name[] = {
   4,   /* field[4] = detour */
   9,   /* field[9] = forbids_repetition */
   7,   /* field[7] = has_counted */
+  10,   /* field[10] = hash_range */
   8,   /* field[8] = is_fit */
   5,   /* field[5] = leader_node_id */
   6,   /* field[6] = log_milliseconds */
@@ -6870,7 +6909,7 @@ static const unsigned raftoral__forwarded_answer__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__forwarded_answer__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__forwarded_answer__descriptor =
 {
@@ -6880,7 +6919,7 @@ const ProtobufCMessageDescriptor raftoral__forwarded_answer__descriptor =
   "Raftoral__ForwardedAnswer",
   "raftoral",
   sizeof(Raftoral__ForwardedAnswer),
-  10,
+  11,
   raftoral__forwarded_answer__field_descriptors,
   raftoral__forwarded_answer__field_indices_by_name,
   1,  raftoral__forwarded_answer__number_ranges,
@@ -15599,18 +15638,50 @@ const ProtobufCMessageDescriptor raftoral__end_backup_response__descriptor =
   (ProtobufCMessageInit) raftoral__end_backup_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__detour__enum_values_by_number[4] =
+static const ProtobufCEnumValue raftoral__shard_need__enum_values_by_number[3] =
+{
+  { "ANY_RANGE", "RAFTORAL__SHARD_NEED__ANY_RANGE", 0 },
+  { "WHOLE_RANGE", "RAFTORAL__SHARD_NEED__WHOLE_RANGE", 1 },
+  { "STEADY_RANGE", "RAFTORAL__SHARD_NEED__STEADY_RANGE", 2 },
+};
+static const ProtobufCIntRange raftoral__shard_need__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex raftoral__shard_need__enum_values_by_name[3] =
+{
+  { "ANY_RANGE", 0 },
+  { "STEADY_RANGE", 2 },
+  { "WHOLE_RANGE", 1 },
+};
+const ProtobufCEnumDescriptor raftoral__shard_need__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.ShardNeed",
+  "ShardNeed",
+  "Raftoral__ShardNeed",
+  "raftoral",
+  3,
+  raftoral__shard_need__enum_values_by_number,
+  3,
+  raftoral__shard_need__enum_values_by_name,
+  1,
+  raftoral__shard_need__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue raftoral__detour__enum_values_by_number[5] =
 {
   { "NO_DETOUR", "RAFTORAL__DETOUR__NO_DETOUR", 0 },
   { "OTHER_NODE", "RAFTORAL__DETOUR__OTHER_NODE", 1 },
   { "OTHER_GROUP", "RAFTORAL__DETOUR__OTHER_GROUP", 2 },
   { "UNKNOWN_NAME", "RAFTORAL__DETOUR__UNKNOWN_NAME", 3 },
+  { "ALL_SHARDS", "RAFTORAL__DETOUR__ALL_SHARDS", 4 },
 };
 static const ProtobufCIntRange raftoral__detour__value_ranges[] = {
-{0, 0},{0, 4}
+{0, 0},{0, 5}
 };
-static const ProtobufCEnumValueIndex raftoral__detour__enum_values_by_name[4] =
+static const ProtobufCEnumValueIndex raftoral__detour__enum_values_by_name[5] =
 {
+  { "ALL_SHARDS", 4 },
   { "NO_DETOUR", 0 },
   { "OTHER_GROUP", 2 },
   { "OTHER_NODE", 1 },
@@ -15623,9 +15694,9 @@ const ProtobufCEnumDescriptor raftoral__detour__descriptor =
   "Detour",
   "Raftoral__Detour",
   "raftoral",
-  4,
+  5,
   raftoral__detour__enum_values_by_number,
-  4,
+  5,
   raftoral__detour__enum_values_by_name,
   1,
   raftoral__detour__value_ranges,

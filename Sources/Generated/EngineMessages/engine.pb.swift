@@ -1084,8 +1084,12 @@ public struct NamespaceRecord: ComparedByEncoding {
     public var reportedByteCount: Int64
     /// Not 0: a stub in group 1. The namespace went to this group, and may have moved on.
     public var groupID: GroupID
+    /// Of the ids that this group has; 0: all.
+    public var hashRange: HashRange
+    /// The store still has runs outside the range.
+    public var hasStrays: Bool
 
-    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, stubTask: StubTask = .nothing, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], reportedByteCount: Int64 = 0, groupID: GroupID = 0) {
+    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, stubTask: StubTask = .nothing, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], reportedByteCount: Int64 = 0, groupID: GroupID = 0, hashRange: HashRange = 0, hasStrays: Bool = false) {
         self.number = number
         self.name = name
         self.id = id
@@ -1103,6 +1107,8 @@ public struct NamespaceRecord: ComparedByEncoding {
         self.limits = limits
         self.reportedByteCount = reportedByteCount
         self.groupID = groupID
+        self.hashRange = hashRange
+        self.hasStrays = hasStrays
     }
 }
 
@@ -1143,12 +1149,16 @@ extension NamespaceRecord: ProtobufMessage {
             coldBox: try ColdBox.load(raw),
             limits: try FieldReader.map(raw.pointee.n_limits, raw.pointee.limits) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.limits"), entry.pointee.value) },
             reportedByteCount: raw.pointee.reported_byte_count,
-            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.engine.NamespaceRecord.group_id"))
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.engine.NamespaceRecord.group_id"),
+            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.engine.NamespaceRecord.hash_range"),
+            hasStrays: raw.pointee.has_strays != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.stubTask.rawValue != 0 { writer.varint(220, UInt64(truncatingIfNeeded: self.stubTask.rawValue)) }
+        if self.hasStrays { writer.varint(212, self.hasStrays ? 1 : 0) }
+        if self.hashRange.rawValue != 0 { writer.varint(211, UInt64(truncatingIfNeeded: self.hashRange.rawValue)) }
         if self.groupID.rawValue != 0 { writer.varint(210, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
         switch self.coldBox {
         case .coldStorage(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(200, since: mark) }

@@ -49,11 +49,14 @@ public struct NamespacePlace: WireMessage {
     /// 0: the namespace `default`. Never given twice.
     public var number: UInt32
     public var id: String
+    /// 0: all ids. Otherwise the top 32 bits of the first hash, then those of the last one, inverted.
+    public var hashRange: HashRange
 
-    public init(name: String = "", number: UInt32 = 0, id: String = "") {
+    public init(name: String = "", number: UInt32 = 0, id: String = "", hashRange: HashRange = 0) {
         self.name = name
         self.number = number
         self.id = id
+        self.hashRange = hashRange
     }
 }
 
@@ -74,11 +77,13 @@ extension NamespacePlace: ProtobufMessage {
         self.init(
             name: try FieldReader.text(raw.pointee.name, "raftoral.NamespacePlace.name"),
             number: raw.pointee.number,
-            id: try FieldReader.text(raw.pointee.id, "raftoral.NamespacePlace.id"))
+            id: try FieldReader.text(raw.pointee.id, "raftoral.NamespacePlace.id"),
+            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.NamespacePlace.hash_range"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.hashRange.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.hashRange.rawValue)) }
         if !self.id.isEmpty { writer.text(3, self.id) }
         if self.number != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.number)) }
         if !self.name.isEmpty { writer.text(1, self.name) }

@@ -7,6 +7,35 @@ import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
 
+/// What else a call needs of the shard that answers it.
+public enum ShardNeed: ProtobufEnum {
+    case anyRange
+    /// The node that has got the call treats a spread namespace in another way.
+    case wholeRange
+    /// All shards are asked, so the range must not change meanwhile. The call is safe to repeat.
+    case steadyRange
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .anyRange
+        case 1: self = .wholeRange
+        case 2: self = .steadyRange
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .anyRange: 0
+        case .wholeRange: 1
+        case .steadyRange: 2
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 /// Why a node has not served a call. In all these cases it is safe to repeat the call.
 public enum Detour: ProtobufEnum {
     case noDetour
@@ -16,6 +45,8 @@ public enum Detour: ProtobufEnum {
     case otherGroup
     /// The group knows no such namespace, and only group 1 can say that there is none.
     case unknownName
+    /// The namespace is spread, and the call needs the whole range.
+    case allShards
     /// Of a later version of the contract.
     case unrecognized(Int32)
 
@@ -25,6 +56,7 @@ public enum Detour: ProtobufEnum {
         case 1: self = .otherNode
         case 2: self = .otherGroup
         case 3: self = .unknownName
+        case 4: self = .allShards
         default: self = .unrecognized(rawValue)
         }
     }
@@ -35,6 +67,7 @@ public enum Detour: ProtobufEnum {
         case .otherNode: 1
         case .otherGroup: 2
         case .unknownName: 3
+        case .allShards: 4
         case .unrecognized(let number): number
         }
     }
@@ -471,8 +504,11 @@ public struct CallRouting: WireMessage {
     public var clientName: String
     /// Why the client's connection has no room for a long wait.
     public var obstacleToWaiting: String
+    /// That the group's shard of the namespace must have; 0 names the home.
+    public var hash: UInt64
+    public var shardNeed: ShardNeed
 
-    public init(groupID: GroupID = 0, clusterID: String = "", isAbandonedAnswer: Bool = false, isForLeader: Bool = false, namespace: String = "", namespaceOrdinal: UInt64 = 0, logMilliseconds: Int64 = 0, needsAdmission: Bool = false, needsQuota: Bool = false, principal: [UInt8] = [], lacksClusterRole: Bool = false, trace: TraceContext? = nil, supportedFeatures: String = "", clientName: String = "", obstacleToWaiting: String = "") {
+    public init(groupID: GroupID = 0, clusterID: String = "", isAbandonedAnswer: Bool = false, isForLeader: Bool = false, namespace: String = "", namespaceOrdinal: UInt64 = 0, logMilliseconds: Int64 = 0, needsAdmission: Bool = false, needsQuota: Bool = false, principal: [UInt8] = [], lacksClusterRole: Bool = false, trace: TraceContext? = nil, supportedFeatures: String = "", clientName: String = "", obstacleToWaiting: String = "", hash: UInt64 = 0, shardNeed: ShardNeed = .anyRange) {
         self.groupID = groupID
         self.clusterID = clusterID
         self.isAbandonedAnswer = isAbandonedAnswer
@@ -488,6 +524,8 @@ public struct CallRouting: WireMessage {
         self.supportedFeatures = supportedFeatures
         self.clientName = clientName
         self.obstacleToWaiting = obstacleToWaiting
+        self.hash = hash
+        self.shardNeed = shardNeed
     }
 }
 
@@ -520,11 +558,15 @@ extension CallRouting: ProtobufMessage {
             trace: TraceContext(traceparent: try FieldReader.text(raw.pointee.traceparent, "raftoral.CallRouting.traceparent"), tracestate: try FieldReader.text(raw.pointee.tracestate, "raftoral.CallRouting.tracestate")),
             supportedFeatures: try FieldReader.text(raw.pointee.supported_features, "raftoral.CallRouting.supported_features"),
             clientName: try FieldReader.text(raw.pointee.client_name, "raftoral.CallRouting.client_name"),
-            obstacleToWaiting: try FieldReader.text(raw.pointee.obstacle_to_waiting, "raftoral.CallRouting.obstacle_to_waiting"))
+            obstacleToWaiting: try FieldReader.text(raw.pointee.obstacle_to_waiting, "raftoral.CallRouting.obstacle_to_waiting"),
+            hash: raw.pointee.hash,
+            shardNeed: ShardNeed(rawValue: Int32(truncatingIfNeeded: raw.pointee.shard_need.rawValue)))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.shardNeed.rawValue != 0 { writer.varint(18, UInt64(truncatingIfNeeded: self.shardNeed.rawValue)) }
+        if self.hash != 0 { writer.varint(17, UInt64(truncatingIfNeeded: self.hash)) }
         if !self.obstacleToWaiting.isEmpty { writer.text(16, self.obstacleToWaiting) }
         if !self.clientName.isEmpty { writer.text(15, self.clientName) }
         if !self.supportedFeatures.isEmpty { writer.text(14, self.supportedFeatures) }
@@ -749,8 +791,10 @@ public struct ForwardedAnswer: WireMessage {
     public var isFit: Bool
     /// The request could mean something else later, so its answer cannot be postponed.
     public var forbidsRepetition: Bool
+    /// Of the shard that has answered.
+    public var hashRange: HashRange
 
-    public init(response: [UInt8] = [], code: UInt32 = 0, message: String = "", details: [UInt8] = [], detour: Detour = .noDetour, leaderNodeID: NodeID = 0, logMilliseconds: Int64 = 0, hasCounted: Bool = false, isFit: Bool = false, forbidsRepetition: Bool = false) {
+    public init(response: [UInt8] = [], code: UInt32 = 0, message: String = "", details: [UInt8] = [], detour: Detour = .noDetour, leaderNodeID: NodeID = 0, logMilliseconds: Int64 = 0, hasCounted: Bool = false, isFit: Bool = false, forbidsRepetition: Bool = false, hashRange: HashRange = 0) {
         self.response = response
         self.code = code
         self.message = message
@@ -761,6 +805,7 @@ public struct ForwardedAnswer: WireMessage {
         self.hasCounted = hasCounted
         self.isFit = isFit
         self.forbidsRepetition = forbidsRepetition
+        self.hashRange = hashRange
     }
 }
 
@@ -788,11 +833,13 @@ extension ForwardedAnswer: ProtobufMessage {
             logMilliseconds: raw.pointee.log_milliseconds,
             hasCounted: raw.pointee.has_counted != 0,
             isFit: raw.pointee.is_fit != 0,
-            forbidsRepetition: raw.pointee.forbids_repetition != 0)
+            forbidsRepetition: raw.pointee.forbids_repetition != 0,
+            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.ForwardedAnswer.hash_range"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.hashRange.rawValue != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.hashRange.rawValue)) }
         if self.forbidsRepetition { writer.varint(10, self.forbidsRepetition ? 1 : 0) }
         if self.isFit { writer.varint(9, self.isFit ? 1 : 0) }
         if self.hasCounted { writer.varint(8, self.hasCounted ? 1 : 0) }

@@ -10,8 +10,9 @@ package protocol GroupDirectory: AnyObject {
     /// The group's nodes other than this one, the preferred one first.
     func replicas(of group: GroupID) -> [Replica]
     /// A hint, which may be old.
-    func group(ofNamespace name: String) -> GroupID
-    func group(ofNamespaceNumber number: UInt32) -> GroupID
+    func group(ofNamespace name: String, hash: UInt64) -> GroupID
+    func group(ofNamespaceNumber number: UInt32, hash: UInt64) -> GroupID
+    func shards(ofNamespace name: String) -> [(range: HashRange, group: GroupID)]
 
     /// Nil: this node only forwards. The members below are about this group.
     var ownGroup: GroupID? { get }
@@ -29,9 +30,13 @@ package protocol GroupDirectory: AnyObject {
 /// The group that a call is for.
 package enum GroupTarget {
     case group(GroupID)
-    /// The owner of the namespace.
-    case namespace(String)
-    case namespaceNumber(UInt32)
+    /// The owner of this hash in the namespace.
+    case shard(String, hash: UInt64)
+    case shardOfNumber(UInt32, hash: UInt64)
+
+    /// The home of the namespace.
+    package static func namespace(_ name: String) -> GroupTarget { .shard(name, hash: 0) }
+    package static func namespaceNumber(_ number: UInt32) -> GroupTarget { .shardOfNumber(number, hash: 0) }
 }
 
 /// Mistakes that the simulator must catch. `NodeInjectedBugs` describes them.

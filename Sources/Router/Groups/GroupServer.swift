@@ -82,6 +82,10 @@ final class GroupServer {
             return call.failForUnknownNamespace(
                 routing.namespace.isEmpty ? "number \(routing.namespaceOrdinal &- 1)" : routing.namespace)
         }
+        call.answer.hashRange = router.range(of: routing.target) ?? .whole
+        if routing.shardNeed == .wholeRange, !call.answer.hashRange.isWhole {
+            return call.turnAway(.allShards, GRPCStatus.moved.message)
+        }
         if routing.needsQuota {
             call.answer.hasCounted = true
             guard router.admission.tenants.charge(call, to: request.namespaceName) else { return }
@@ -98,6 +102,11 @@ final class GroupServer {
         }
     }
 
+    private func detour(after call: ServedCall, _ router: Router) -> Detour? {
+        if let range = router.range(of: call.routing.target), range != call.answer.hashRange { return .otherGroup }
+        return detour(for: router.standing(of: call.routing.target))
+    }
+
     private func review(_ outcome: ForwardedAnswer, of call: ServedCall, _ router: Router) -> ForwardedAnswer {
         let method = call.request.method
         var answer = outcome
@@ -105,9 +114,8 @@ final class GroupServer {
         guard answer.detour == .noDetour else { return answer }
         // Reads bypass `apply`, and a read of the store may see rows vanish. So the group must still be the owner at their end.
         // A wait that has found its run answers with what names that run in the next group.
-        if method.isRead && !answer.forbidsRepetition || answer.hasCode(.notFound), !router.bugs.readsMovedRuns,
-            let detour = detour(for: router.standing(of: call.routing.target))
-        {
+        let isRead = method.isRead && !answer.forbidsRepetition || call.routing.shardNeed == .steadyRange
+        if isRead || answer.hasCode(.notFound), !router.bugs.readsMovedRuns, let detour = detour(after: call, router) {
             answer.replace(with: .moved)
             answer.detour = detour
         } else if answer.hasCode(.unavailable), !call.isFailureFinal, router.answers.lease?.isStopped != true,

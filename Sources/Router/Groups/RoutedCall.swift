@@ -29,6 +29,8 @@ final class RoutedCall {
     private var obstacle: String?
     private var isWaitingForMove = false
     private var sent: ClientCall?
+    /// As `ShardKey.unknown`.
+    var searchesShards = false
 
     init(
         _ call: any ServiceCall, _ request: any RoutedRequest, _ routing: CallRouting, byteCount: Int, _ router: Router,
@@ -79,8 +81,10 @@ final class RoutedCall {
         if case .group(let id) = target { return id }
         if let own, router.standing(of: target) == .owned { return own }
         if asksRegistry { return .firstWorkflows }
-        if case .namespaceNumber(let number) = target { return directory.group(ofNamespaceNumber: number) }
-        return directory.group(ofNamespace: routing.namespace)
+        if case .shardOfNumber(let number, let hash) = target {
+            return directory.group(ofNamespaceNumber: number, hash: hash)
+        }
+        return directory.group(ofNamespace: routing.namespace, hash: routing.hash)
     }
 
     private func serveHere(isFit: Bool) {
@@ -166,7 +170,10 @@ final class RoutedCall {
         guard [.unavailable, .cancelled, .unimplemented].contains(status.code) else { return call.fail(status) }
         groups.replicas.didMiss(replica)
         let reason = "node \(replica.id) has not answered: \(status.message)"
-        guard !wasSent || status.code == .unimplemented || request.method.isSafeToRepeat else {
+        guard
+            !wasSent || status.code == .unimplemented || request.method.isSafeToRepeat
+                || routing.shardNeed == .steadyRange
+        else {
             return call.fail(CommandError.outcomeUnknown(reason))
         }
         take(ForwardedAnswer(message: reason, detour: .otherNode), keptSince: wasSent ? start : nil)
@@ -175,13 +182,23 @@ final class RoutedCall {
     /// - Parameter start: when the attempt began, if it went to a fit replica.
     private func take(_ answer: ForwardedAnswer, keptSince start: Nanoseconds?) {
         if answer.forbidsRepetition { call.forbidRepetition() }
-        guard answer.detour != .noDetour else { return answer.give(to: call) }
         if answer.hasCounted { routing.needsQuota = false }
+        guard answer.detour != .noDetour else { return finish(with: answer) }
+        guard answer.detour != .allShards else { return request.serveSpread(call) }
         isWaitingForMove = answer.detour != .otherNode
         if isWaitingForMove { asksRegistry = answer.detour == .unknownName } else { obstacle = answer.message }
         // The time that a long poll has waited for its result is no part of the search.
         if let start, clock.now >= start + .seconds(1) { (searchStart, attemptCount) = (clock.now, 0) }
         pause()
+    }
+
+    private func finish(with answer: ForwardedAnswer) {
+        if searchesShards, answer.hasCode(.notFound), let next = answer.hashRange.next, next > routing.hash {
+            (routing.hash, asksRegistry) = (next, false)
+            return attempt()
+        }
+        call.didReachShard(answer.hashRange, in: routing.groupID)
+        answer.give(to: call)
     }
 
     // MARK: - Waiting

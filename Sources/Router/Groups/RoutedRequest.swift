@@ -10,6 +10,8 @@ protocol RoutedRequest: AnyObject {
     func encoded() -> [UInt8]
     /// As `Route.screen`.
     func screen(_ call: any ServiceCall) -> Bool
+    /// As `Route.whenSpread`.
+    func serveSpread(_ call: any ServiceCall)
     /// Takes the steps within the group that answers.
     /// - Parameter byteCount: nil for a call that does not wait for admission.
     func dispatch(_ call: any ServiceCall, by router: Router, byteCount: Int?)
@@ -53,6 +55,8 @@ final class TypedRequest<Request: MethodRequest>: RoutedRequest {
 
     func screen(_ call: any ServiceCall) -> Bool { route.screen?(call, request) ?? true }
 
+    func serveSpread(_ call: any ServiceCall) { route.whenSpread?(call, request) }
+
     func dispatch(_ call: any ServiceCall, by router: Router, byteCount: Int?) {
         router.dispatch(router.guarded(call, route), request, route, byteCount: byteCount)
     }
@@ -78,14 +82,15 @@ extension CallRouting {
         self.init()
         switch target {
         case .group(let id): groupID = id
-        case .namespace(let name): namespace = name.isEmpty ? defaultNamespace : name
-        case .namespaceNumber(let number): namespaceOrdinal = UInt64(number) + 1
+        case .shard(let name, let hash): (namespace, self.hash) = (name.isEmpty ? defaultNamespace : name, hash)
+        case .shardOfNumber(let number, let hash): (namespaceOrdinal, self.hash) = (UInt64(number) + 1, hash)
         }
     }
 
     var target: GroupTarget {
-        if !namespace.isEmpty { return .namespace(namespace) }
-        return namespaceOrdinal > 0 ? .namespaceNumber(UInt32(clamping: namespaceOrdinal - 1)) : .group(groupID)
+        if !namespace.isEmpty { return .shard(namespace, hash: hash) }
+        return namespaceOrdinal > 0
+            ? .shardOfNumber(UInt32(clamping: namespaceOrdinal - 1), hash: hash) : .group(groupID)
     }
 }
 

@@ -42,12 +42,18 @@ extension Router {
         _ target: GroupTarget, _ request: Request, timeout: Nanoseconds?, keepsTime: Bool = true,
         completion: @escaping (Result<Request.Answer, GRPCStatus>) -> Void
     ) -> () -> Void {
+        call(
+            request, by: routing(toLeaderOf: target, keepsTime: keepsTime), trace: nil, timeout: timeout,
+            completion: completion)
+    }
+
+    func routing(toLeaderOf target: GroupTarget, keepsTime: Bool) -> CallRouting {
         var routing = CallRouting(target)
         routing.isForLeader = true
         if keepsTime, let directory = groups?.directory, directory.ownGroup != nil {
             routing.logMilliseconds = max(1, directory.newestMilliseconds)
         }
-        return call(request, by: routing, trace: nil, timeout: timeout, completion: completion)
+        return routing
     }
 
     /// As far as this node has heard; `.none` if it has not.
@@ -92,18 +98,40 @@ extension Router {
     ) {
         guard let groups else { invariantBroken("a node among groups has their directory") }
         let typed = TypedRequest(request, route)
+        let followsRow = routing == nil
         var routing = routing ?? CallRouting(typed.target)
+        var searchesShards = false
+        if followsRow, !routing.namespace.isEmpty {
+            if route.whenSpread != nil {
+                guard shards(of: routing.namespace)[0].range.isWhole else { return typed.serveSpread(call) }
+                routing.shardNeed = .wholeRange
+            } else if let key = route.shardKey?(request) {
+                if case .hash(let hash) = key { routing.hash = hash } else { searchesShards = true }
+            }
+        }
         if route.method.node == .leader { routing.isForLeader = true }
         routing.needsAdmission = byteCount != nil
         routing.needsQuota = byteCount != nil && route.countsForQuota && !call.isRepeated
-        RoutedCall(call, typed, routing, byteCount: byteCount ?? 0, self, groups).attempt()
+        let routed = RoutedCall(call, typed, routing, byteCount: byteCount ?? 0, self, groups)
+        routed.searchesShards = searchesShards
+        routed.attempt()
     }
 
     func standing(of target: GroupTarget) -> NamespaceStanding {
         switch target {
         case .group: .owned
-        case .namespace(let name): standingOfName(name)
-        case .namespaceNumber(let number): standingOfNumber(number)
+        case .shard(let name, let hash):
+            rangeOfName(name).map { $0.contains(hash) ? .owned : .elsewhere } ?? standingOfName(name)
+        case .shardOfNumber(let number, let hash):
+            rangeOfNumber(number).map { $0.contains(hash) ? .owned : .elsewhere } ?? standingOfNumber(number)
+        }
+    }
+
+    func range(of target: GroupTarget) -> HashRange? {
+        switch target {
+        case .group: nil
+        case .shard(let name, _): rangeOfName(name)
+        case .shardOfNumber(let number, _): rangeOfNumber(number)
         }
     }
 }

@@ -895,6 +895,14 @@ struct  Raftoral__Engine__NamespaceRecord
    * not 0: a stub in group 1. The namespace went to this group, and may have moved on
    */
   uint64_t group_id;
+  /*
+   * of the ids that this group has; 0: all
+   */
+  uint64_t hash_range;
+  /*
+   * the store still has runs outside the range
+   */
+  protobuf_c_boolean has_strays;
   Raftoral__Engine__NamespaceRecord__ColdBoxCase cold_box_case;
   union {
     Raftoral__Engine__ColdStorage *cold_storage;
@@ -902,7 +910,7 @@ struct  Raftoral__Engine__NamespaceRecord
 };
 #define RAFTORAL__ENGINE__NAMESPACE_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__namespace_record__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_NOTHING, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_NOTHING, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, 0, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
 
 
 /*

@@ -70,10 +70,14 @@ struct  Raftoral__NamespacePlace
    */
   uint32_t number;
   char *id;
+  /*
+   * 0: all ids. Otherwise the top 32 bits of the first hash, then those of the last one, inverted
+   */
+  uint64_t hash_range;
 };
 #define RAFTORAL__NAMESPACE_PLACE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__namespace_place__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 /*

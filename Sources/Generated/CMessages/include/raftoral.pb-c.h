@@ -152,6 +152,21 @@ typedef struct Raftoral__EndBackupResponse Raftoral__EndBackupResponse;
 /* --- enums --- */
 
 /*
+ * What else a call needs of the shard that answers it.
+ */
+typedef enum _Raftoral__ShardNeed {
+  RAFTORAL__SHARD_NEED__ANY_RANGE = 0,
+  /*
+   * the node that has got the call treats a spread namespace in another way
+   */
+  RAFTORAL__SHARD_NEED__WHOLE_RANGE = 1,
+  /*
+   * all shards are asked, so the range must not change meanwhile. The call is safe to repeat
+   */
+  RAFTORAL__SHARD_NEED__STEADY_RANGE = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__SHARD_NEED)
+} Raftoral__ShardNeed;
+/*
  * Why a node has not served a call. In all these cases it is safe to repeat the call.
  */
 typedef enum _Raftoral__Detour {
@@ -167,7 +182,11 @@ typedef enum _Raftoral__Detour {
   /*
    * the group knows no such namespace, and only group 1 can say that there is none
    */
-  RAFTORAL__DETOUR__UNKNOWN_NAME = 3
+  RAFTORAL__DETOUR__UNKNOWN_NAME = 3,
+  /*
+   * the namespace is spread, and the call needs the whole range
+   */
+  RAFTORAL__DETOUR__ALL_SHARDS = 4
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__DETOUR)
 } Raftoral__Detour;
 typedef enum _Raftoral__HandshakeVerdict {
@@ -458,10 +477,15 @@ struct  Raftoral__CallRouting
    * why the client's connection has no room for a long wait
    */
   char *obstacle_to_waiting;
+  /*
+   * that the group's shard of the namespace must have; 0 names the home
+   */
+  uint64_t hash;
+  Raftoral__ShardNeed shard_need;
 };
 #define RAFTORAL__CALL_ROUTING__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__call_routing__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, {0,NULL}, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, {0,NULL}, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__SHARD_NEED__ANY_RANGE }
 
 
 struct  Raftoral__ProbeGroupRequest
@@ -577,10 +601,14 @@ struct  Raftoral__ForwardedAnswer
    * the request could mean something else later, so its answer cannot be postponed
    */
   protobuf_c_boolean forbids_repetition;
+  /*
+   * of the shard that has answered
+   */
+  uint64_t hash_range;
 };
 #define RAFTORAL__FORWARDED_ANSWER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__forwarded_answer__descriptor) \
-    , {0,NULL}, 0, (char *)protobuf_c_empty_string, {0,NULL}, RAFTORAL__DETOUR__NO_DETOUR, 0, 0, 0, 0, 0 }
+    , {0,NULL}, 0, (char *)protobuf_c_empty_string, {0,NULL}, RAFTORAL__DETOUR__NO_DETOUR, 0, 0, 0, 0, 0, 0 }
 
 
 /*
@@ -6367,6 +6395,7 @@ void raftoral__cluster_service__stop_cluster(ProtobufCService *service,
 
 /* --- descriptors --- */
 
+extern const ProtobufCEnumDescriptor    raftoral__shard_need__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__detour__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__handshake_verdict__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__raft_role__descriptor;

@@ -1,0 +1,87 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralProtobuf
+import RaftoralTransport
+
+/// Which shard of a spread namespace a request is for.
+package enum ShardKey {
+    case hash(UInt64)
+    /// The request names a run, but not its id. The shards are asked in turn until one does not answer `NOT_FOUND`.
+    case unknown
+}
+
+/// What one shard has answered, and the range that it had meanwhile.
+package struct ShardAnswer<Answer> {
+    package let range: HashRange
+    package let group: GroupID
+    package let answer: Answer
+}
+
+// Calls to the shards of a namespace. One that is not spread has one shard.
+extension Router {
+    /// A hint, in the order of the hashes. It is never empty, but may lack shards that are new.
+    package func shards(of name: String) -> [(range: HashRange, group: GroupID)] {
+        let known = groups?.directory.shards(ofNamespace: name) ?? []
+        return known.isEmpty ? [(rangeOfName(name) ?? .whole, .firstWorkflows)] : known
+    }
+
+    /// Says which shard answers a method that is served already. By default the home does.
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    package func locate<Request: MethodRequest>(by key: @escaping (Request) -> ShardKey) {
+        route(of: Request.self)?.shardKey = key
+    }
+
+    /// Has a node of the target answer, or its leader if the method's row says so. Returns what cancels the call.
+    /// - Parameter client: the call that this one is a part of. It gives the caller, and makes this one wait for admission.
+    @discardableResult
+    package func call<Request: MethodRequest>(
+        _ request: Request, at target: GroupTarget, for client: (any ServiceCall)? = nil, timeout: Nanoseconds?,
+        completion: @escaping (Result<Request.Answer, GRPCStatus>) -> Void
+    ) -> () -> Void {
+        let call = LocalCall(for: client, completion: completion)
+        return begin(call, request, by: CallRouting(target), timeout: timeout)
+    }
+
+    /// Takes a client's call to the target, as `Route.whenSpread` may decide.
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    package func pass<Request: MethodRequest>(_ call: any ServiceCall, _ request: Request, to target: GroupTarget) {
+        guard let route = route(of: Request.self) else { invariantBroken("a call that has arrived has a route") }
+        routeToGroup(call, request, route, by: CallRouting(target), byteCount: 0)
+    }
+
+    /// Asks all shards at once, and fails as soon as one does. The answers are in order, and have each hash once, even during a split.
+    /// A shard may get its request several times. Returns what cancels the calls.
+    /// - Parameter client: as above. It counts for its quota at the home, and its cancellation ends the calls.
+    /// - Parameter keepsTime: asks the leaders, as `callGroup` does.
+    /// - Parameter request: gets the first hash of a shard.
+    @discardableResult @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    package func callShards<Request: MethodRequest>(
+        of name: String, for client: (any ServiceCall)? = nil, keepsTime: Bool = false, timeout: Nanoseconds?,
+        request: @escaping (_ first: UInt64) -> Request,
+        completion: @escaping (Result<[ShardAnswer<Request.Answer>], GRPCStatus>) -> Void
+    ) -> () -> Void {
+        let round = ShardRound(of: name, for: client, keepsTime: keepsTime, timeout: timeout, self, request)
+        return round.begin(endsAtFailure: true) { outcomes in
+            var answers: [ShardAnswer<Request.Answer>] = []
+            for outcome in outcomes {
+                switch outcome.answer {
+                case .success(let answer):
+                    answers.append(.init(range: outcome.range, group: outcome.group, answer: answer))
+                case .failure(let status): return completion(.failure(status))
+                }
+            }
+            completion(.success(answers))
+        }
+    }
+
+    /// As `callShards`, but waits for all shards. The range of one that does not answer reaches up to the next known shard.
+    @discardableResult @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    package func surveyShards<Request: MethodRequest>(
+        of name: String, for client: (any ServiceCall)? = nil, keepsTime: Bool = false, timeout: Nanoseconds?,
+        request: @escaping (_ first: UInt64) -> Request,
+        completion: @escaping ([ShardAnswer<Result<Request.Answer, GRPCStatus>>]) -> Void
+    ) -> () -> Void {
+        ShardRound(of: name, for: client, keepsTime: keepsTime, timeout: timeout, self, request)
+            .begin(endsAtFailure: false, completion: completion)
+    }
+}

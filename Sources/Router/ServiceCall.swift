@@ -1,5 +1,6 @@
 import RaftoralAccess
 import RaftoralBase
+import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralTransport
 
@@ -22,6 +23,8 @@ package protocol ServiceCall: AnyObject {
     var supportedFeatures: String { get }
     /// What clients of Temporal's API call themselves, in the header `client-name`.
     var clientName: String { get }
+    /// The terms on which a poll of a spread namespace waits at a shard.
+    var visit: PollVisit? { get }
     /// Who has made it, over gRPC or HTTP. Nil for a call within the process, and for one that another node has passed on.
     var origin: Caller? { get }
     /// The node that has passed it on has found that its caller is an admin only of the namespace.
@@ -56,6 +59,7 @@ extension ServiceCall {
     package var isForwarded: Bool { false }
     package var callID: String { "" }
     package var copy: UInt32 { 0 }
+    package var visit: PollVisit? { nil }
     package var origin: Caller? { nil }
     package var lacksClusterRole: Bool { false }
     package var principal: [UInt8] { [] }

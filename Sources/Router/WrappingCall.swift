@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralMessages
 import RaftoralTransport
 
 /// Stands for another call, and differs from it only in what it declares itself.
@@ -19,6 +20,7 @@ extension WrappingCall {
     package var copy: UInt32 { wrapped.copy }
     package var supportedFeatures: String { wrapped.supportedFeatures }
     package var clientName: String { wrapped.clientName }
+    package var visit: PollVisit? { wrapped.visit }
     package var origin: Caller? { wrapped.origin }
     package var lacksClusterRole: Bool { wrapped.lacksClusterRole }
     package var principal: [UInt8] { wrapped.principal }

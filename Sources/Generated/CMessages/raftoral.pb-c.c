@@ -508,6 +508,141 @@ void   raftoral__fail_refused_task_request__free_unpacked
   assert(message->base.descriptor == &raftoral__fail_refused_task_request__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__poll_visit__init
+                     (Raftoral__PollVisit         *message)
+{
+  static const Raftoral__PollVisit init_value = RAFTORAL__POLL_VISIT__INIT;
+  *message = init_value;
+}
+size_t raftoral__poll_visit__get_packed_size
+                     (const Raftoral__PollVisit *message)
+{
+  assert(message->base.descriptor == &raftoral__poll_visit__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__poll_visit__pack
+                     (const Raftoral__PollVisit *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__poll_visit__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__poll_visit__pack_to_buffer
+                     (const Raftoral__PollVisit *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__poll_visit__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__PollVisit *
+       raftoral__poll_visit__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__PollVisit *)
+     protobuf_c_message_unpack (&raftoral__poll_visit__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__poll_visit__free_unpacked
+                     (Raftoral__PollVisit *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__poll_visit__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__task_notice__init
+                     (Raftoral__TaskNotice         *message)
+{
+  static const Raftoral__TaskNotice init_value = RAFTORAL__TASK_NOTICE__INIT;
+  *message = init_value;
+}
+size_t raftoral__task_notice__get_packed_size
+                     (const Raftoral__TaskNotice *message)
+{
+  assert(message->base.descriptor == &raftoral__task_notice__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__task_notice__pack
+                     (const Raftoral__TaskNotice *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__task_notice__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__task_notice__pack_to_buffer
+                     (const Raftoral__TaskNotice *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__task_notice__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__TaskNotice *
+       raftoral__task_notice__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__TaskNotice *)
+     protobuf_c_message_unpack (&raftoral__task_notice__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__task_notice__free_unpacked
+                     (Raftoral__TaskNotice *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__task_notice__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__return_task_request__init
+                     (Raftoral__ReturnTaskRequest         *message)
+{
+  static const Raftoral__ReturnTaskRequest init_value = RAFTORAL__RETURN_TASK_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__return_task_request__get_packed_size
+                     (const Raftoral__ReturnTaskRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__return_task_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__return_task_request__pack
+                     (const Raftoral__ReturnTaskRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__return_task_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__return_task_request__pack_to_buffer
+                     (const Raftoral__ReturnTaskRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__return_task_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ReturnTaskRequest *
+       raftoral__return_task_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ReturnTaskRequest *)
+     protobuf_c_message_unpack (&raftoral__return_task_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__return_task_request__free_unpacked
+                     (Raftoral__ReturnTaskRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__return_task_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__find_task_request__init
                      (Raftoral__FindTaskRequest         *message)
 {
@@ -6251,7 +6386,7 @@ const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor =
   (ProtobufCMessageInit) raftoral__forwarded_call__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[18] =
+static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[19] =
 {
   {
     "group_id",
@@ -6469,6 +6604,18 @@ static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "visit",
+    320,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, visit),
+    &raftoral__poll_visit__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__call_routing__field_indices_by_name[] = {
   14,   /* field[14] = client_name */
@@ -6489,11 +6636,13 @@ static const unsigned raftoral__call_routing__field_indices_by_name[] = {
   13,   /* field[13] = supported_features */
   11,   /* field[11] = traceparent */
   12,   /* field[12] = tracestate */
+  18,   /* field[18] = visit */
 };
-static const ProtobufCIntRange raftoral__call_routing__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__call_routing__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 18 }
+  { 320, 18 },
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor raftoral__call_routing__descriptor =
 {
@@ -6503,10 +6652,10 @@ const ProtobufCMessageDescriptor raftoral__call_routing__descriptor =
   "Raftoral__CallRouting",
   "raftoral",
   sizeof(Raftoral__CallRouting),
-  18,
+  19,
   raftoral__call_routing__field_descriptors,
   raftoral__call_routing__field_indices_by_name,
-  1,  raftoral__call_routing__number_ranges,
+  2,  raftoral__call_routing__number_ranges,
   (ProtobufCMessageInit) raftoral__call_routing__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -6654,6 +6803,237 @@ const ProtobufCMessageDescriptor raftoral__fail_refused_task_request__descriptor
   raftoral__fail_refused_task_request__field_indices_by_name,
   1,  raftoral__fail_refused_task_request__number_ranges,
   (ProtobufCMessageInit) raftoral__fail_refused_task_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__poll_visit__field_descriptors[7] =
+{
+  {
+    "lobby",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PollVisit, lobby),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stay_milliseconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PollVisit, stay_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "waited_milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PollVisit, waited_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_waiting_polls",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PollVisit, has_waiting_polls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_watch",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PollVisit, is_watch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "known_priority",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PollVisit, known_priority),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_hash",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PollVisit, last_hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__poll_visit__field_indices_by_name[] = {
+  3,   /* field[3] = has_waiting_polls */
+  4,   /* field[4] = is_watch */
+  5,   /* field[5] = known_priority */
+  6,   /* field[6] = last_hash */
+  0,   /* field[0] = lobby */
+  1,   /* field[1] = stay_milliseconds */
+  2,   /* field[2] = waited_milliseconds */
+};
+static const ProtobufCIntRange raftoral__poll_visit__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__poll_visit__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.PollVisit",
+  "PollVisit",
+  "Raftoral__PollVisit",
+  "raftoral",
+  sizeof(Raftoral__PollVisit),
+  7,
+  raftoral__poll_visit__field_descriptors,
+  raftoral__poll_visit__field_indices_by_name,
+  1,  raftoral__poll_visit__number_ranges,
+  (ProtobufCMessageInit) raftoral__poll_visit__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__task_notice__field_descriptors[4] =
+{
+  {
+    "last_hash",
+    320,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TaskNotice, last_hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_count",
+    321,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TaskNotice, task_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "priority",
+    322,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TaskNotice, priority),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_busy",
+    323,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TaskNotice, is_busy),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__task_notice__field_indices_by_name[] = {
+  3,   /* field[3] = is_busy */
+  0,   /* field[0] = last_hash */
+  2,   /* field[2] = priority */
+  1,   /* field[1] = task_count */
+};
+static const ProtobufCIntRange raftoral__task_notice__number_ranges[1 + 1] =
+{
+  { 320, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__task_notice__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.TaskNotice",
+  "TaskNotice",
+  "Raftoral__TaskNotice",
+  "raftoral",
+  sizeof(Raftoral__TaskNotice),
+  4,
+  raftoral__task_notice__field_descriptors,
+  raftoral__task_notice__field_indices_by_name,
+  1,  raftoral__task_notice__number_ranges,
+  (ProtobufCMessageInit) raftoral__task_notice__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__return_task_request__field_descriptors[1] =
+{
+  {
+    "task_token",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ReturnTaskRequest, task_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__return_task_request__field_indices_by_name[] = {
+  0,   /* field[0] = task_token */
+};
+static const ProtobufCIntRange raftoral__return_task_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__return_task_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ReturnTaskRequest",
+  "ReturnTaskRequest",
+  "Raftoral__ReturnTaskRequest",
+  "raftoral",
+  sizeof(Raftoral__ReturnTaskRequest),
+  1,
+  raftoral__return_task_request__field_descriptors,
+  raftoral__return_task_request__field_indices_by_name,
+  1,  raftoral__return_task_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__return_task_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__find_task_request__field_descriptors[2] =
@@ -15954,7 +16334,7 @@ const ProtobufCEnumDescriptor raftoral__id_conflict__descriptor =
   raftoral__id_conflict__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[15] =
+static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[16] =
 {
   { "SendMessage", &raftoral__raft_message__descriptor, &raftoral__message_response__descriptor },
   { "Discover", &raftoral__discovery_request__descriptor, &raftoral__discovery_response__descriptor },
@@ -15967,15 +16347,16 @@ static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptor
   { "Forward", &raftoral__forwarded_call__descriptor, &raftoral__forwarded_answer__descriptor },
   { "ProbeGroup", &raftoral__probe_group_request__descriptor, &raftoral__probe_group_response__descriptor },
   { "FindTask", &raftoral__find_task_request__descriptor, &raftoral__find_task_response__descriptor },
+  { "ReturnTask", &raftoral__return_task_request__descriptor, &raftoral__message_response__descriptor },
   { "FailRefusedTask", &raftoral__fail_refused_task_request__descriptor, &raftoral__message_response__descriptor },
   { "RunNexusTask", &raftoral__run_nexus_task_request__descriptor, &raftoral__run_nexus_task_response__descriptor },
   { "CompleteNexusOperation", &raftoral__complete_nexus_operation_request__descriptor, &raftoral__complete_nexus_operation_response__descriptor },
   { "SyncRegistry", &raftoral__sync_registry_request__descriptor, &raftoral__sync_registry_response__descriptor },
 };
 const unsigned raftoral__raft_service__method_indices_by_name[] = {
-  13,        /* CompleteNexusOperation */
+  14,        /* CompleteNexusOperation */
   1,        /* Discover */
-  11,        /* FailRefusedTask */
+  12,        /* FailRefusedTask */
   10,        /* FindTask */
   8,        /* Forward */
   6,        /* Handshake */
@@ -15984,10 +16365,11 @@ const unsigned raftoral__raft_service__method_indices_by_name[] = {
   9,        /* ProbeGroup */
   4,        /* ReadImage */
   7,        /* ReportInstances */
-  12,        /* RunNexusTask */
+  11,        /* ReturnTask */
+  13,        /* RunNexusTask */
   0,        /* SendMessage */
   3,        /* StreamMessages */
-  14         /* SyncRegistry */
+  15         /* SyncRegistry */
 };
 const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
 {
@@ -15996,7 +16378,7 @@ const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
   "RaftService",
   "Raftoral__RaftService",
   "raftoral",
-  15,
+  16,
   raftoral__raft_service__method_descriptors,
   raftoral__raft_service__method_indices_by_name
 };
@@ -16088,13 +16470,21 @@ void raftoral__raft_service__find_task(ProtobufCService *service,
   assert(service->descriptor == &raftoral__raft_service__descriptor);
   service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__raft_service__return_task(ProtobufCService *service,
+                                         const Raftoral__ReturnTaskRequest *input,
+                                         Raftoral__MessageResponse_Closure closure,
+                                         void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__raft_service__fail_refused_task(ProtobufCService *service,
                                                const Raftoral__FailRefusedTaskRequest *input,
                                                Raftoral__MessageResponse_Closure closure,
                                                void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
                                             const Raftoral__RunNexusTaskRequest *input,
@@ -16102,7 +16492,7 @@ void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
                                             void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__complete_nexus_operation(ProtobufCService *service,
                                                       const Raftoral__CompleteNexusOperationRequest *input,
@@ -16110,7 +16500,7 @@ void raftoral__raft_service__complete_nexus_operation(ProtobufCService *service,
                                                       void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__sync_registry(ProtobufCService *service,
                                            const Raftoral__SyncRegistryRequest *input,
@@ -16118,7 +16508,7 @@ void raftoral__raft_service__sync_registry(ProtobufCService *service,
                                            void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 15, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                    Raftoral__RaftService_ServiceDestroy destroy)

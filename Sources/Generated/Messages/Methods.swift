@@ -16,6 +16,7 @@ extension Method {
         Method("/raftoral.RaftService/Forward", role: .peer, audit: .none, size: .peer),
         Method("/raftoral.RaftService/ProbeGroup", role: .peer, audit: .none),
         Method("/raftoral.RaftService/FindTask", role: .peer, audit: .none, size: .peer),
+        Method("/raftoral.RaftService/ReturnTask", role: .peer, audit: .none, level: 8),
         Method("/raftoral.RaftService/FailRefusedTask", role: .peer, audit: .none, group: .namespace, size: .peer, target: "namespace=1"),
         Method("/raftoral.RaftService/RunNexusTask", role: .peer, audit: .none, level: 7, node: .leader, size: .peer, target: "taskQueue=2"),
         Method("/raftoral.RaftService/CompleteNexusOperation", role: .peer, audit: .none, level: 8, size: .peer),

@@ -501,6 +501,7 @@ public struct CallRouting: WireMessage {
     public var lacksClusterRole: Bool
     public var trace: Optional<TraceContext>
     public var supportedFeatures: String
+    public var visit: Optional<PollVisit>
     public var clientName: String
     /// Why the client's connection has no room for a long wait.
     public var obstacleToWaiting: String
@@ -508,7 +509,7 @@ public struct CallRouting: WireMessage {
     public var hash: UInt64
     public var shardNeed: ShardNeed
 
-    public init(groupID: GroupID = 0, clusterID: String = "", isAbandonedAnswer: Bool = false, isForLeader: Bool = false, namespace: String = "", namespaceOrdinal: UInt64 = 0, logMilliseconds: Int64 = 0, needsAdmission: Bool = false, needsQuota: Bool = false, principal: [UInt8] = [], lacksClusterRole: Bool = false, trace: TraceContext? = nil, supportedFeatures: String = "", clientName: String = "", obstacleToWaiting: String = "", hash: UInt64 = 0, shardNeed: ShardNeed = .anyRange) {
+    public init(groupID: GroupID = 0, clusterID: String = "", isAbandonedAnswer: Bool = false, isForLeader: Bool = false, namespace: String = "", namespaceOrdinal: UInt64 = 0, logMilliseconds: Int64 = 0, needsAdmission: Bool = false, needsQuota: Bool = false, principal: [UInt8] = [], lacksClusterRole: Bool = false, trace: TraceContext? = nil, supportedFeatures: String = "", visit: PollVisit? = nil, clientName: String = "", obstacleToWaiting: String = "", hash: UInt64 = 0, shardNeed: ShardNeed = .anyRange) {
         self.groupID = groupID
         self.clusterID = clusterID
         self.isAbandonedAnswer = isAbandonedAnswer
@@ -522,6 +523,7 @@ public struct CallRouting: WireMessage {
         self.lacksClusterRole = lacksClusterRole
         self.trace = trace
         self.supportedFeatures = supportedFeatures
+        self.visit = visit
         self.clientName = clientName
         self.obstacleToWaiting = obstacleToWaiting
         self.hash = hash
@@ -557,6 +559,7 @@ extension CallRouting: ProtobufMessage {
             lacksClusterRole: raw.pointee.lacks_cluster_role != 0,
             trace: TraceContext(traceparent: try FieldReader.text(raw.pointee.traceparent, "raftoral.CallRouting.traceparent"), tracestate: try FieldReader.text(raw.pointee.tracestate, "raftoral.CallRouting.tracestate")),
             supportedFeatures: try FieldReader.text(raw.pointee.supported_features, "raftoral.CallRouting.supported_features"),
+            visit: try FieldReader.message(raw.pointee.visit),
             clientName: try FieldReader.text(raw.pointee.client_name, "raftoral.CallRouting.client_name"),
             obstacleToWaiting: try FieldReader.text(raw.pointee.obstacle_to_waiting, "raftoral.CallRouting.obstacle_to_waiting"),
             hash: raw.pointee.hash,
@@ -565,6 +568,7 @@ extension CallRouting: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.visit { do { let mark = writer.count; value.write(to: &writer); writer.header(320, since: mark) } }
         if self.shardNeed.rawValue != 0 { writer.varint(18, UInt64(truncatingIfNeeded: self.shardNeed.rawValue)) }
         if self.hash != 0 { writer.varint(17, UInt64(truncatingIfNeeded: self.hash)) }
         if !self.obstacleToWaiting.isEmpty { writer.text(16, self.obstacleToWaiting) }
@@ -693,6 +697,149 @@ extension FailRefusedTaskRequest: ProtobufMessage {
     public func write(to writer: inout FieldWriter) {
         if !self.request.isEmpty { writer.bytes(2, self.request) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+/// Comes with a poll of a spread namespace, which stays at a shard's leader only for a while.
+public struct PollVisit: WireMessage {
+    /// Names the polls that one worker has at one node for one queue.
+    public var lobby: UInt64
+    public var stayMilliseconds: UInt64
+    /// Before this visit.
+    public var waitedMilliseconds: UInt64
+    /// In the lobby.
+    public var hasWaitingPolls: Bool
+    /// A watch takes no task. Its answer is a TaskNotice, or empty if the worker has shut down.
+    public var isWatch: Bool
+    /// Only more urgent tasks end the watch; 0: all do.
+    public var knownPriority: Int32
+    /// The watch ends at once if the shard's range has another end.
+    public var lastHash: UInt64
+
+    public init(lobby: UInt64 = 0, stayMilliseconds: UInt64 = 0, waitedMilliseconds: UInt64 = 0, hasWaitingPolls: Bool = false, isWatch: Bool = false, knownPriority: Int32 = 0, lastHash: UInt64 = 0) {
+        self.lobby = lobby
+        self.stayMilliseconds = stayMilliseconds
+        self.waitedMilliseconds = waitedMilliseconds
+        self.hasWaitingPolls = hasWaitingPolls
+        self.isWatch = isWatch
+        self.knownPriority = knownPriority
+        self.lastHash = lastHash
+    }
+}
+
+extension PollVisit: ProtobufMessage {
+    public typealias Raw = Raftoral__PollVisit
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__poll_visit__init(raw) }
+    public static var protobufName: StaticString { "raftoral.PollVisit" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__poll_visit__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            lobby: raw.pointee.lobby,
+            stayMilliseconds: raw.pointee.stay_milliseconds,
+            waitedMilliseconds: raw.pointee.waited_milliseconds,
+            hasWaitingPolls: raw.pointee.has_waiting_polls != 0,
+            isWatch: raw.pointee.is_watch != 0,
+            knownPriority: raw.pointee.known_priority,
+            lastHash: raw.pointee.last_hash)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.lastHash != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.lastHash)) }
+        if self.knownPriority != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.knownPriority)) }
+        if self.isWatch { writer.varint(5, self.isWatch ? 1 : 0) }
+        if self.hasWaitingPolls { writer.varint(4, self.hasWaitingPolls ? 1 : 0) }
+        if self.waitedMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.waitedMilliseconds)) }
+        if self.stayMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.stayMilliseconds)) }
+        if self.lobby != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.lobby)) }
+    }
+}
+
+/// The numbers differ from those of a poll's answer, so that nobody finds a task token in it.
+public struct TaskNotice: WireMessage {
+    /// Of the shard's range.
+    public var lastHash: UInt64
+    /// The polls that the lobby should send.
+    public var taskCount: UInt32
+    public var priority: Int32
+    /// Tasks go to polls that other lobbies have parked here.
+    public var isBusy: Bool
+
+    public init(lastHash: UInt64 = 0, taskCount: UInt32 = 0, priority: Int32 = 0, isBusy: Bool = false) {
+        self.lastHash = lastHash
+        self.taskCount = taskCount
+        self.priority = priority
+        self.isBusy = isBusy
+    }
+}
+
+extension TaskNotice: ProtobufMessage {
+    public typealias Raw = Raftoral__TaskNotice
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__task_notice__init(raw) }
+    public static var protobufName: StaticString { "raftoral.TaskNotice" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__task_notice__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            lastHash: raw.pointee.last_hash,
+            taskCount: raw.pointee.task_count,
+            priority: raw.pointee.priority,
+            isBusy: raw.pointee.is_busy != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.isBusy { writer.varint(323, self.isBusy ? 1 : 0) }
+        if self.priority != 0 { writer.varint(322, UInt64(truncatingIfNeeded: self.priority)) }
+        if self.taskCount != 0 { writer.varint(321, UInt64(truncatingIfNeeded: self.taskCount)) }
+        if self.lastHash != 0 { writer.varint(320, UInt64(truncatingIfNeeded: self.lastHash)) }
+    }
+}
+
+public struct ReturnTaskRequest: WireMessage {
+    public var taskToken: [UInt8]
+
+    public init(taskToken: [UInt8] = []) {
+        self.taskToken = taskToken
+    }
+}
+
+extension ReturnTaskRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__ReturnTaskRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__return_task_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ReturnTaskRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__return_task_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            taskToken: FieldReader.bytes(raw.pointee.task_token))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.taskToken.isEmpty { writer.bytes(1, self.taskToken) }
     }
 }
 
@@ -5876,6 +6023,7 @@ public enum RaftServicePath {
     public static let forward = "/raftoral.RaftService/Forward"
     public static let probeGroup = "/raftoral.RaftService/ProbeGroup"
     public static let findTask = "/raftoral.RaftService/FindTask"
+    public static let returnTask = "/raftoral.RaftService/ReturnTask"
     public static let failRefusedTask = "/raftoral.RaftService/FailRefusedTask"
     public static let runNexusTask = "/raftoral.RaftService/RunNexusTask"
     public static let completeNexusOperation = "/raftoral.RaftService/CompleteNexusOperation"
@@ -5930,6 +6078,11 @@ extension ProbeGroupRequest: MethodRequest {
 extension FindTaskRequest: MethodRequest {
     package typealias Answer = FindTaskResponse
     package static var methodPath: String { RaftServicePath.findTask }
+}
+
+extension ReturnTaskRequest: MethodRequest {
+    package typealias Answer = MessageResponse
+    package static var methodPath: String { RaftServicePath.returnTask }
 }
 
 extension FailRefusedTaskRequest: MethodRequest {

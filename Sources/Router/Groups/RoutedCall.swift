@@ -122,6 +122,7 @@ final class RoutedCall {
         var full = routing
         (full.clusterID, full.principal, full.trace) = (directory.clusterID, call.principal, call.trace)
         (full.supportedFeatures, full.clientName) = (call.supportedFeatures, call.clientName)
+        full.visit = call.visit
         full.obstacleToWaiting = call.obstacleToWaiting?.message ?? ""
         full.lacksClusterRole = request.method.role == .admin && !router.caller(of: call, has: .admin, in: nil)
         // Within one log, times are in order already.

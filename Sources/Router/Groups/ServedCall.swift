@@ -37,6 +37,7 @@ final class ServedCall: ServiceCall {
     var principal: [UInt8] { isFromPeer ? routing.principal : carrier.principal }
     var trace: TraceContext? { isFromPeer ? routing.trace : carrier.trace }
     var supportedFeatures: String { isFromPeer ? routing.supportedFeatures : carrier.supportedFeatures }
+    var visit: PollVisit? { isFromPeer ? routing.visit : carrier.visit }
     var clientName: String { isFromPeer ? routing.clientName : carrier.clientName }
 
     var obstacleToWaiting: GRPCStatus? {

@@ -2,6 +2,8 @@ import RaftoralBase
 @_spi(Injected) import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralRouter
 import RaftoralTemporalMessages
 
 // How tasks come to workers: by the command that schedules them when a worker waits already, else through `HandOutBatcher`. The
@@ -255,6 +257,11 @@ extension TaskDispatcher {
     private func requeue(_ token: TaskToken) {
         proposeUntilApplied(.returnWorkflowTask(token: token))
         proposeUntilApplied(.returnActivity(token: token))
+    }
+
+    func returnTask(_ call: any ServiceCall, _ request: ReturnTaskRequest) {
+        requeueTask(ofLateAnswer: request.taskToken)
+        call.respond(MessageResponse(success: true))
     }
 
     /// The answer to a forwarded poll has come after its worker has gone.

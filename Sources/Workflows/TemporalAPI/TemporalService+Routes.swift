@@ -33,6 +33,7 @@ extension TemporalService {
             failWorkflowTask($0, $1, completion: $2, router)
         }
         router.serve(failRefusedTask)
+        router.serve(dispatcher.returnTask)
         registerPolls(on: router)
         router.rewriteTexts = { PublicCall.checks[$0]?.replacingNUL(in: $1) }
         for call in PublicCall.all {

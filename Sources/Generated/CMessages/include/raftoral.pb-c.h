@@ -27,6 +27,9 @@ typedef struct Raftoral__CallRouting Raftoral__CallRouting;
 typedef struct Raftoral__ProbeGroupRequest Raftoral__ProbeGroupRequest;
 typedef struct Raftoral__ProbeGroupResponse Raftoral__ProbeGroupResponse;
 typedef struct Raftoral__FailRefusedTaskRequest Raftoral__FailRefusedTaskRequest;
+typedef struct Raftoral__PollVisit Raftoral__PollVisit;
+typedef struct Raftoral__TaskNotice Raftoral__TaskNotice;
+typedef struct Raftoral__ReturnTaskRequest Raftoral__ReturnTaskRequest;
 typedef struct Raftoral__FindTaskRequest Raftoral__FindTaskRequest;
 typedef struct Raftoral__FindTaskResponse Raftoral__FindTaskResponse;
 typedef struct Raftoral__ForwardedAnswer Raftoral__ForwardedAnswer;
@@ -472,6 +475,7 @@ struct  Raftoral__CallRouting
   char *traceparent;
   char *tracestate;
   char *supported_features;
+  Raftoral__PollVisit *visit;
   char *client_name;
   /*
    * why the client's connection has no room for a long wait
@@ -485,7 +489,7 @@ struct  Raftoral__CallRouting
 };
 #define RAFTORAL__CALL_ROUTING__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__call_routing__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, {0,NULL}, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__SHARD_NEED__ANY_RANGE }
+    , 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, {0,NULL}, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__SHARD_NEED__ANY_RANGE }
 
 
 struct  Raftoral__ProbeGroupRequest
@@ -528,6 +532,78 @@ struct  Raftoral__FailRefusedTaskRequest
 #define RAFTORAL__FAIL_REFUSED_TASK_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__fail_refused_task_request__descriptor) \
     , (char *)protobuf_c_empty_string, {0,NULL} }
+
+
+/*
+ * Comes with a poll of a spread namespace, which stays at a shard's leader only for a while.
+ */
+struct  Raftoral__PollVisit
+{
+  ProtobufCMessage base;
+  /*
+   * names the polls that one worker has at one node for one queue
+   */
+  uint64_t lobby;
+  uint64_t stay_milliseconds;
+  /*
+   * before this visit
+   */
+  uint64_t waited_milliseconds;
+  /*
+   * in the lobby
+   */
+  protobuf_c_boolean has_waiting_polls;
+  /*
+   * A watch takes no task. Its answer is a TaskNotice, or empty if the worker has shut down.
+   */
+  protobuf_c_boolean is_watch;
+  /*
+   * only more urgent tasks end the watch; 0: all do
+   */
+  int32_t known_priority;
+  /*
+   * the watch ends at once if the shard's range has another end
+   */
+  uint64_t last_hash;
+};
+#define RAFTORAL__POLL_VISIT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__poll_visit__descriptor) \
+    , 0, 0, 0, 0, 0, 0, 0 }
+
+
+/*
+ * The numbers differ from those of a poll's answer, so that nobody finds a task token in it.
+ */
+struct  Raftoral__TaskNotice
+{
+  ProtobufCMessage base;
+  /*
+   * of the shard's range
+   */
+  uint64_t last_hash;
+  /*
+   * the polls that the lobby should send
+   */
+  uint32_t task_count;
+  int32_t priority;
+  /*
+   * tasks go to polls that other lobbies have parked here
+   */
+  protobuf_c_boolean is_busy;
+};
+#define RAFTORAL__TASK_NOTICE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__task_notice__descriptor) \
+    , 0, 0, 0, 0 }
+
+
+struct  Raftoral__ReturnTaskRequest
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData task_token;
+};
+#define RAFTORAL__RETURN_TASK_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__return_task_request__descriptor) \
+    , {0,NULL} }
 
 
 struct  Raftoral__FindTaskRequest
@@ -3327,6 +3403,63 @@ Raftoral__FailRefusedTaskRequest *
 void   raftoral__fail_refused_task_request__free_unpacked
                      (Raftoral__FailRefusedTaskRequest *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__PollVisit methods */
+void   raftoral__poll_visit__init
+                     (Raftoral__PollVisit         *message);
+size_t raftoral__poll_visit__get_packed_size
+                     (const Raftoral__PollVisit   *message);
+size_t raftoral__poll_visit__pack
+                     (const Raftoral__PollVisit   *message,
+                      uint8_t             *out);
+size_t raftoral__poll_visit__pack_to_buffer
+                     (const Raftoral__PollVisit   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__PollVisit *
+       raftoral__poll_visit__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__poll_visit__free_unpacked
+                     (Raftoral__PollVisit *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__TaskNotice methods */
+void   raftoral__task_notice__init
+                     (Raftoral__TaskNotice         *message);
+size_t raftoral__task_notice__get_packed_size
+                     (const Raftoral__TaskNotice   *message);
+size_t raftoral__task_notice__pack
+                     (const Raftoral__TaskNotice   *message,
+                      uint8_t             *out);
+size_t raftoral__task_notice__pack_to_buffer
+                     (const Raftoral__TaskNotice   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__TaskNotice *
+       raftoral__task_notice__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__task_notice__free_unpacked
+                     (Raftoral__TaskNotice *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__ReturnTaskRequest methods */
+void   raftoral__return_task_request__init
+                     (Raftoral__ReturnTaskRequest         *message);
+size_t raftoral__return_task_request__get_packed_size
+                     (const Raftoral__ReturnTaskRequest   *message);
+size_t raftoral__return_task_request__pack
+                     (const Raftoral__ReturnTaskRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__return_task_request__pack_to_buffer
+                     (const Raftoral__ReturnTaskRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ReturnTaskRequest *
+       raftoral__return_task_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__return_task_request__free_unpacked
+                     (Raftoral__ReturnTaskRequest *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__FindTaskRequest methods */
 void   raftoral__find_task_request__init
                      (Raftoral__FindTaskRequest         *message);
@@ -5549,6 +5682,15 @@ typedef void (*Raftoral__ProbeGroupResponse_Closure)
 typedef void (*Raftoral__FailRefusedTaskRequest_Closure)
                  (const Raftoral__FailRefusedTaskRequest *message,
                   void *closure_data);
+typedef void (*Raftoral__PollVisit_Closure)
+                 (const Raftoral__PollVisit *message,
+                  void *closure_data);
+typedef void (*Raftoral__TaskNotice_Closure)
+                 (const Raftoral__TaskNotice *message,
+                  void *closure_data);
+typedef void (*Raftoral__ReturnTaskRequest_Closure)
+                 (const Raftoral__ReturnTaskRequest *message,
+                  void *closure_data);
 typedef void (*Raftoral__FindTaskRequest_Closure)
                  (const Raftoral__FindTaskRequest *message,
                   void *closure_data);
@@ -5960,6 +6102,10 @@ struct Raftoral__RaftService_Service
                     const Raftoral__FindTaskRequest *input,
                     Raftoral__FindTaskResponse_Closure closure,
                     void *closure_data);
+  void (*return_task)(Raftoral__RaftService_Service *service,
+                      const Raftoral__ReturnTaskRequest *input,
+                      Raftoral__MessageResponse_Closure closure,
+                      void *closure_data);
   void (*fail_refused_task)(Raftoral__RaftService_Service *service,
                             const Raftoral__FailRefusedTaskRequest *input,
                             Raftoral__MessageResponse_Closure closure,
@@ -5995,6 +6141,7 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
       function_prefix__ ## forward,\
       function_prefix__ ## probe_group,\
       function_prefix__ ## find_task,\
+      function_prefix__ ## return_task,\
       function_prefix__ ## fail_refused_task,\
       function_prefix__ ## run_nexus_task,\
       function_prefix__ ## complete_nexus_operation,\
@@ -6043,6 +6190,10 @@ void raftoral__raft_service__find_task(ProtobufCService *service,
                                        const Raftoral__FindTaskRequest *input,
                                        Raftoral__FindTaskResponse_Closure closure,
                                        void *closure_data);
+void raftoral__raft_service__return_task(ProtobufCService *service,
+                                         const Raftoral__ReturnTaskRequest *input,
+                                         Raftoral__MessageResponse_Closure closure,
+                                         void *closure_data);
 void raftoral__raft_service__fail_refused_task(ProtobufCService *service,
                                                const Raftoral__FailRefusedTaskRequest *input,
                                                Raftoral__MessageResponse_Closure closure,
@@ -6417,6 +6568,9 @@ extern const ProtobufCMessageDescriptor raftoral__call_routing__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__probe_group_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__probe_group_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__fail_refused_task_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__poll_visit__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__task_notice__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__return_task_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__find_task_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__find_task_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__forwarded_answer__descriptor;

@@ -812,8 +812,8 @@ extension ExecutionCommand {
     @inlinable package static func deleteSchedule(scheduleID: String = "") -> Self {
         .deleteSchedule(.init(scheduleID: scheduleID))
     }
-    @inlinable package static func advanceSchedule(scheduleID: String = "", workflowID: String = "", runID: String = "", functionVersion: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0) -> Self {
-        .advanceSchedule(.init(scheduleID: scheduleID, workflowID: workflowID, runID: runID, functionVersion: functionVersion, owner: owner, ownerIncarnation: ownerIncarnation))
+    @inlinable package static func advanceSchedule(scheduleID: String = "", workflowID: String = "", runID: String = "", functionVersion: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, isRemote: Bool = false) -> Self {
+        .advanceSchedule(.init(scheduleID: scheduleID, workflowID: workflowID, runID: runID, functionVersion: functionVersion, owner: owner, ownerIncarnation: ownerIncarnation, isRemote: isRemote))
     }
     @inlinable package static func timeZone(rules: TimeZoneRules) -> Self {
         .timeZone(.init(rules: rules))
@@ -881,14 +881,14 @@ extension ExecutionCommand {
     @inlinable package static func endCount(type: String = "", countingIndex: LogIndex = 0) -> Self {
         .endCount(.init(type: type, countingIndex: countingIndex))
     }
-    @inlinable package static func startBatch(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0, selection: BatchSelection? = nil, variant: BatchVariant? = nil) -> Self {
-        .startBatch(.init(request: request, totalCount: totalCount, position: position, fingerprint: fingerprint, selection: selection, variant: variant))
+    @inlinable package static func startBatch(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0, selection: BatchSelection? = nil, variant: BatchVariant? = nil, part: BatchPart? = nil, openMilliseconds: [Int64] = []) -> Self {
+        .startBatch(.init(request: request, totalCount: totalCount, position: position, fingerprint: fingerprint, selection: selection, variant: variant, part: part, openMilliseconds: openMilliseconds))
     }
     @inlinable package static func batchStep(job: LogIndex = 0, doneCount: Int64 = 0, commands: [[UInt8]] = [], position: ListPosition? = nil, problem: String = "", firstRunID: String = "", mayWait: Bool = false, newestRunID: String = "", isPart: Bool = false, partCount: Int64 = 0) -> Self {
         .batchStep(.init(job: job, doneCount: doneCount, commands: commands, position: position, problem: problem, firstRunID: firstRunID, mayWait: mayWait, newestRunID: newestRunID, isPart: isPart, partCount: partCount))
     }
-    @inlinable package static func endBatch(jobID: String = "", problem: String = "") -> Self {
-        .endBatch(.init(jobID: jobID, problem: problem))
+    @inlinable package static func endBatch(jobID: String = "", problem: String = "", sum: BatchProgress? = nil) -> Self {
+        .endBatch(.init(jobID: jobID, problem: problem, sum: sum))
     }
     @inlinable package static func reportTrouble(run: LogIndex = 0, epoch: Epoch = 0, trouble: Trouble? = nil, position: UInt32 = 0) -> Self {
         .reportTrouble(.init(run: run, epoch: epoch, trouble: trouble, position: position))

@@ -1285,6 +1285,96 @@ void   raftoral__engine__batch_job__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__batch_job__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__batch_part__init
+                     (Raftoral__Engine__BatchPart         *message)
+{
+  static const Raftoral__Engine__BatchPart init_value = RAFTORAL__ENGINE__BATCH_PART__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__batch_part__get_packed_size
+                     (const Raftoral__Engine__BatchPart *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_part__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__batch_part__pack
+                     (const Raftoral__Engine__BatchPart *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_part__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__batch_part__pack_to_buffer
+                     (const Raftoral__Engine__BatchPart *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_part__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__BatchPart *
+       raftoral__engine__batch_part__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__BatchPart *)
+     protobuf_c_message_unpack (&raftoral__engine__batch_part__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__batch_part__free_unpacked
+                     (Raftoral__Engine__BatchPart *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__batch_part__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__batch_progress__init
+                     (Raftoral__Engine__BatchProgress         *message)
+{
+  static const Raftoral__Engine__BatchProgress init_value = RAFTORAL__ENGINE__BATCH_PROGRESS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__batch_progress__get_packed_size
+                     (const Raftoral__Engine__BatchProgress *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_progress__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__batch_progress__pack
+                     (const Raftoral__Engine__BatchProgress *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_progress__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__batch_progress__pack_to_buffer
+                     (const Raftoral__Engine__BatchProgress *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_progress__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__BatchProgress *
+       raftoral__engine__batch_progress__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__BatchProgress *)
+     protobuf_c_message_unpack (&raftoral__engine__batch_progress__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__batch_progress__free_unpacked
+                     (Raftoral__Engine__BatchProgress *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__batch_progress__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__batch_variant__init
                      (Raftoral__Engine__BatchVariant         *message)
 {
@@ -7525,7 +7615,7 @@ const ProtobufCMessageDescriptor raftoral__engine__change_run_options__descripto
   (ProtobufCMessageInit) raftoral__engine__change_run_options__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descriptors[17] =
+static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descriptors[18] =
 {
   {
     "number",
@@ -7731,6 +7821,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "part",
+    340,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, part),
+    &raftoral__engine__batch_part__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__batch_job__field_indices_by_name[] = {
   6,   /* field[6] = closed_milliseconds */
@@ -7739,6 +7841,7 @@ static const unsigned raftoral__engine__batch_job__field_indices_by_name[] = {
   3,   /* field[3] = fingerprint */
   1,   /* field[1] = namespace */
   0,   /* field[0] = number */
+  17,   /* field[17] = part */
   13,   /* field[13] = part_count */
   10,   /* field[10] = position */
   15,   /* field[15] = principal */
@@ -7751,13 +7854,14 @@ static const unsigned raftoral__engine__batch_job__field_indices_by_name[] = {
   16,   /* field[16] = variant */
   14,   /* field[14] = wait */
 };
-static const ProtobufCIntRange raftoral__engine__batch_job__number_ranges[4 + 1] =
+static const ProtobufCIntRange raftoral__engine__batch_job__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 140, 12 },
   { 170, 15 },
   { 180, 16 },
-  { 0, 17 }
+  { 340, 17 },
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor =
 {
@@ -7767,11 +7871,204 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor =
   "Raftoral__Engine__BatchJob",
   "raftoral.engine",
   sizeof(Raftoral__Engine__BatchJob),
-  17,
+  18,
   raftoral__engine__batch_job__field_descriptors,
   raftoral__engine__batch_job__field_indices_by_name,
-  4,  raftoral__engine__batch_job__number_ranges,
+  5,  raftoral__engine__batch_job__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__batch_job__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__batch_part__field_descriptors[5] =
+{
+  {
+    "hash_range",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchPart, hash_range),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "home_milliseconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchPart, home_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_ended",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchPart, has_ended),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failure",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchPart, failure),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_awaited",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchPart, is_awaited),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__batch_part__field_indices_by_name[] = {
+  3,   /* field[3] = failure */
+  2,   /* field[2] = has_ended */
+  0,   /* field[0] = hash_range */
+  1,   /* field[1] = home_milliseconds */
+  4,   /* field[4] = is_awaited */
+};
+static const ProtobufCIntRange raftoral__engine__batch_part__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__batch_part__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.BatchPart",
+  "BatchPart",
+  "Raftoral__Engine__BatchPart",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__BatchPart),
+  5,
+  raftoral__engine__batch_part__field_descriptors,
+  raftoral__engine__batch_part__field_indices_by_name,
+  1,  raftoral__engine__batch_part__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__batch_part__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__batch_progress__field_descriptors[6] =
+{
+  {
+    "total_count",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchProgress, total_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "completed_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchProgress, completed_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failed_count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchProgress, failed_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "problem",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchProgress, problem),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "wait",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchProgress, wait),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failure",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchProgress, failure),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__batch_progress__field_indices_by_name[] = {
+  1,   /* field[1] = completed_count */
+  2,   /* field[2] = failed_count */
+  5,   /* field[5] = failure */
+  3,   /* field[3] = problem */
+  0,   /* field[0] = total_count */
+  4,   /* field[4] = wait */
+};
+static const ProtobufCIntRange raftoral__engine__batch_progress__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__batch_progress__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.BatchProgress",
+  "BatchProgress",
+  "Raftoral__Engine__BatchProgress",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__BatchProgress),
+  6,
+  raftoral__engine__batch_progress__field_descriptors,
+  raftoral__engine__batch_progress__field_indices_by_name,
+  1,  raftoral__engine__batch_progress__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__batch_progress__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__batch_variant__field_descriptors[3] =
@@ -7889,7 +8186,7 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_selection__descriptor =
   (ProtobufCMessageInit) raftoral__engine__batch_selection__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__start_batch__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__start_batch__field_descriptors[8] =
 {
   {
     "request",
@@ -7963,21 +8260,48 @@ static const ProtobufCFieldDescriptor raftoral__engine__start_batch__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "part",
+    340,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartBatch, part),
+    &raftoral__engine__batch_part__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "open_milliseconds",
+    341,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__StartBatch, n_open_milliseconds),
+    offsetof(Raftoral__Engine__StartBatch, open_milliseconds),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__start_batch__field_indices_by_name[] = {
   3,   /* field[3] = fingerprint */
+  7,   /* field[7] = open_milliseconds */
+  6,   /* field[6] = part */
   2,   /* field[2] = position */
   0,   /* field[0] = request */
   4,   /* field[4] = selection */
   1,   /* field[1] = total_count */
   5,   /* field[5] = variant */
 };
-static const ProtobufCIntRange raftoral__engine__start_batch__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__engine__start_batch__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 140, 4 },
   { 180, 5 },
-  { 0, 6 }
+  { 340, 6 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor =
 {
@@ -7987,10 +8311,10 @@ const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor =
   "Raftoral__Engine__StartBatch",
   "raftoral.engine",
   sizeof(Raftoral__Engine__StartBatch),
-  6,
+  8,
   raftoral__engine__start_batch__field_descriptors,
   raftoral__engine__start_batch__field_indices_by_name,
-  3,  raftoral__engine__start_batch__number_ranges,
+  4,  raftoral__engine__start_batch__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__start_batch__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8150,7 +8474,7 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_step__descriptor =
   (ProtobufCMessageInit) raftoral__engine__batch_step__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__end_batch__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__engine__end_batch__field_descriptors[3] =
 {
   {
     "job_id",
@@ -8176,15 +8500,29 @@ static const ProtobufCFieldDescriptor raftoral__engine__end_batch__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "sum",
+    340,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EndBatch, sum),
+    &raftoral__engine__batch_progress__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__end_batch__field_indices_by_name[] = {
   0,   /* field[0] = job_id */
   1,   /* field[1] = problem */
+  2,   /* field[2] = sum */
 };
-static const ProtobufCIntRange raftoral__engine__end_batch__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__end_batch__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 340, 2 },
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__end_batch__descriptor =
 {
@@ -8194,10 +8532,10 @@ const ProtobufCMessageDescriptor raftoral__engine__end_batch__descriptor =
   "Raftoral__Engine__EndBatch",
   "raftoral.engine",
   sizeof(Raftoral__Engine__EndBatch),
-  2,
+  3,
   raftoral__engine__end_batch__field_descriptors,
   raftoral__engine__end_batch__field_indices_by_name,
-  1,  raftoral__engine__end_batch__number_ranges,
+  2,  raftoral__engine__end_batch__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__end_batch__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

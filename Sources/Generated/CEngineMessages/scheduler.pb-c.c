@@ -457,6 +457,276 @@ void   raftoral__engine__schedule_progress__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__schedule_progress__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__remote_runs__init
+                     (Raftoral__Engine__RemoteRuns         *message)
+{
+  static const Raftoral__Engine__RemoteRuns init_value = RAFTORAL__ENGINE__REMOTE_RUNS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__remote_runs__get_packed_size
+                     (const Raftoral__Engine__RemoteRuns *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__remote_runs__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__remote_runs__pack
+                     (const Raftoral__Engine__RemoteRuns *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__remote_runs__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__remote_runs__pack_to_buffer
+                     (const Raftoral__Engine__RemoteRuns *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__remote_runs__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__RemoteRuns *
+       raftoral__engine__remote_runs__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__RemoteRuns *)
+     protobuf_c_message_unpack (&raftoral__engine__remote_runs__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__remote_runs__free_unpacked
+                     (Raftoral__Engine__RemoteRuns *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__remote_runs__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__pending_order__init
+                     (Raftoral__Engine__PendingOrder         *message)
+{
+  static const Raftoral__Engine__PendingOrder init_value = RAFTORAL__ENGINE__PENDING_ORDER__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__pending_order__get_packed_size
+                     (const Raftoral__Engine__PendingOrder *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__pending_order__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__pending_order__pack
+                     (const Raftoral__Engine__PendingOrder *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__pending_order__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__pending_order__pack_to_buffer
+                     (const Raftoral__Engine__PendingOrder *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__pending_order__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__PendingOrder *
+       raftoral__engine__pending_order__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__PendingOrder *)
+     protobuf_c_message_unpack (&raftoral__engine__pending_order__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__pending_order__free_unpacked
+                     (Raftoral__Engine__PendingOrder *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__pending_order__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__heard_chain__init
+                     (Raftoral__Engine__HeardChain         *message)
+{
+  static const Raftoral__Engine__HeardChain init_value = RAFTORAL__ENGINE__HEARD_CHAIN__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__heard_chain__get_packed_size
+                     (const Raftoral__Engine__HeardChain *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__heard_chain__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__heard_chain__pack
+                     (const Raftoral__Engine__HeardChain *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__heard_chain__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__heard_chain__pack_to_buffer
+                     (const Raftoral__Engine__HeardChain *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__heard_chain__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__HeardChain *
+       raftoral__engine__heard_chain__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__HeardChain *)
+     protobuf_c_message_unpack (&raftoral__engine__heard_chain__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__heard_chain__free_unpacked
+                     (Raftoral__Engine__HeardChain *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__heard_chain__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__schedule_order__init
+                     (Raftoral__Engine__ScheduleOrder         *message)
+{
+  static const Raftoral__Engine__ScheduleOrder init_value = RAFTORAL__ENGINE__SCHEDULE_ORDER__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__schedule_order__get_packed_size
+                     (const Raftoral__Engine__ScheduleOrder *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__schedule_order__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__schedule_order__pack
+                     (const Raftoral__Engine__ScheduleOrder *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__schedule_order__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__schedule_order__pack_to_buffer
+                     (const Raftoral__Engine__ScheduleOrder *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__schedule_order__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ScheduleOrder *
+       raftoral__engine__schedule_order__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ScheduleOrder *)
+     protobuf_c_message_unpack (&raftoral__engine__schedule_order__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__schedule_order__free_unpacked
+                     (Raftoral__Engine__ScheduleOrder *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__schedule_order__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__order_answer__init
+                     (Raftoral__Engine__OrderAnswer         *message)
+{
+  static const Raftoral__Engine__OrderAnswer init_value = RAFTORAL__ENGINE__ORDER_ANSWER__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__order_answer__get_packed_size
+                     (const Raftoral__Engine__OrderAnswer *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__order_answer__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__order_answer__pack
+                     (const Raftoral__Engine__OrderAnswer *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__order_answer__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__order_answer__pack_to_buffer
+                     (const Raftoral__Engine__OrderAnswer *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__order_answer__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__OrderAnswer *
+       raftoral__engine__order_answer__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__OrderAnswer *)
+     protobuf_c_message_unpack (&raftoral__engine__order_answer__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__order_answer__free_unpacked
+                     (Raftoral__Engine__OrderAnswer *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__order_answer__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__schedule_report__init
+                     (Raftoral__Engine__ScheduleReport         *message)
+{
+  static const Raftoral__Engine__ScheduleReport init_value = RAFTORAL__ENGINE__SCHEDULE_REPORT__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__schedule_report__get_packed_size
+                     (const Raftoral__Engine__ScheduleReport *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__schedule_report__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__schedule_report__pack
+                     (const Raftoral__Engine__ScheduleReport *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__schedule_report__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__schedule_report__pack_to_buffer
+                     (const Raftoral__Engine__ScheduleReport *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__schedule_report__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ScheduleReport *
+       raftoral__engine__schedule_report__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ScheduleReport *)
+     protobuf_c_message_unpack (&raftoral__engine__schedule_report__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__schedule_report__free_unpacked
+                     (Raftoral__Engine__ScheduleReport *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__schedule_report__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__past_pause__init
                      (Raftoral__Engine__PastPause         *message)
 {
@@ -990,7 +1260,7 @@ const ProtobufCMessageDescriptor raftoral__engine__delete_schedule__descriptor =
   (ProtobufCMessageInit) raftoral__engine__delete_schedule__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__advance_schedule__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__advance_schedule__field_descriptors[7] =
 {
   {
     "schedule_id",
@@ -1064,19 +1334,33 @@ static const ProtobufCFieldDescriptor raftoral__engine__advance_schedule__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_remote",
+    340,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AdvanceSchedule, is_remote),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__advance_schedule__field_indices_by_name[] = {
   3,   /* field[3] = function_version */
+  6,   /* field[6] = is_remote */
   4,   /* field[4] = owner */
   5,   /* field[5] = owner_incarnation */
   2,   /* field[2] = run_id */
   0,   /* field[0] = schedule_id */
   1,   /* field[1] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__engine__advance_schedule__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__advance_schedule__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 340, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__advance_schedule__descriptor =
 {
@@ -1086,10 +1370,10 @@ const ProtobufCMessageDescriptor raftoral__engine__advance_schedule__descriptor 
   "Raftoral__Engine__AdvanceSchedule",
   "raftoral.engine",
   sizeof(Raftoral__Engine__AdvanceSchedule),
-  6,
+  7,
   raftoral__engine__advance_schedule__field_descriptors,
   raftoral__engine__advance_schedule__field_indices_by_name,
-  1,  raftoral__engine__advance_schedule__number_ranges,
+  2,  raftoral__engine__advance_schedule__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__advance_schedule__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -1414,7 +1698,7 @@ const ProtobufCMessageDescriptor raftoral__engine__schedule_definition__descript
   (ProtobufCMessageInit) raftoral__engine__schedule_definition__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__schedule_progress__field_descriptors[23] =
+static const ProtobufCFieldDescriptor raftoral__engine__schedule_progress__field_descriptors[24] =
 {
   {
     "policies",
@@ -1692,6 +1976,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__schedule_progress__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "remote",
+    340,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ScheduleProgress, remote),
+    &raftoral__engine__remote_runs__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__schedule_progress__field_indices_by_name[] = {
   14,   /* field[14] = action_count */
@@ -1710,6 +2006,7 @@ static const unsigned raftoral__engine__schedule_progress__field_indices_by_name
   20,   /* field[20] = pauses */
   0,   /* field[0] = policies */
   13,   /* field[13] = recent */
+  23,   /* field[23] = remote */
   18,   /* field[18] = request_hashes */
   3,   /* field[3] = revision */
   12,   /* field[12] = running */
@@ -1718,10 +2015,11 @@ static const unsigned raftoral__engine__schedule_progress__field_indices_by_name
   5,   /* field[5] = updated_milliseconds */
   2,   /* field[2] = zone */
 };
-static const ProtobufCIntRange raftoral__engine__schedule_progress__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__schedule_progress__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 23 }
+  { 340, 23 },
+  { 0, 24 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__schedule_progress__descriptor =
 {
@@ -1731,11 +2029,538 @@ const ProtobufCMessageDescriptor raftoral__engine__schedule_progress__descriptor
   "Raftoral__Engine__ScheduleProgress",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ScheduleProgress),
-  23,
+  24,
   raftoral__engine__schedule_progress__field_descriptors,
   raftoral__engine__schedule_progress__field_indices_by_name,
-  1,  raftoral__engine__schedule_progress__number_ranges,
+  2,  raftoral__engine__schedule_progress__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__schedule_progress__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__remote_runs__field_descriptors[5] =
+{
+  {
+    "order",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteRuns, order),
+    &raftoral__engine__pending_order__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "heard",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__RemoteRuns, n_heard),
+    offsetof(Raftoral__Engine__RemoteRuns, heard),
+    &raftoral__engine__heard_chain__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "refusal_count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteRuns, refusal_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "checked_milliseconds",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteRuns, checked_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "missing_milliseconds",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteRuns, missing_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__remote_runs__field_indices_by_name[] = {
+  3,   /* field[3] = checked_milliseconds */
+  1,   /* field[1] = heard */
+  4,   /* field[4] = missing_milliseconds */
+  0,   /* field[0] = order */
+  2,   /* field[2] = refusal_count */
+};
+static const ProtobufCIntRange raftoral__engine__remote_runs__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__remote_runs__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.RemoteRuns",
+  "RemoteRuns",
+  "Raftoral__Engine__RemoteRuns",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__RemoteRuns),
+  5,
+  raftoral__engine__remote_runs__field_descriptors,
+  raftoral__engine__remote_runs__field_indices_by_name,
+  1,  raftoral__engine__remote_runs__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__remote_runs__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__pending_order__field_descriptors[7] =
+{
+  {
+    "started_index",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingOrder, started_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingOrder, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_run_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingOrder, first_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "action",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingOrder, action),
+    &raftoral__engine__buffered_action__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ending",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingOrder, ending),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "definition",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingOrder, definition),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "milliseconds",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingOrder, milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__pending_order__field_indices_by_name[] = {
+  3,   /* field[3] = action */
+  5,   /* field[5] = definition */
+  4,   /* field[4] = ending */
+  2,   /* field[2] = first_run_id */
+  6,   /* field[6] = milliseconds */
+  0,   /* field[0] = started_index */
+  1,   /* field[1] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__engine__pending_order__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__pending_order__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.PendingOrder",
+  "PendingOrder",
+  "Raftoral__Engine__PendingOrder",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__PendingOrder),
+  7,
+  raftoral__engine__pending_order__field_descriptors,
+  raftoral__engine__pending_order__field_indices_by_name,
+  1,  raftoral__engine__pending_order__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__pending_order__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__heard_chain__field_descriptors[2] =
+{
+  {
+    "first_run_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__HeardChain, first_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__HeardChain, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__heard_chain__field_indices_by_name[] = {
+  0,   /* field[0] = first_run_id */
+  1,   /* field[1] = run */
+};
+static const ProtobufCIntRange raftoral__engine__heard_chain__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__heard_chain__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.HeardChain",
+  "HeardChain",
+  "Raftoral__Engine__HeardChain",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__HeardChain),
+  2,
+  raftoral__engine__heard_chain__field_descriptors,
+  raftoral__engine__heard_chain__field_indices_by_name,
+  1,  raftoral__engine__heard_chain__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__heard_chain__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__schedule_order__field_descriptors[3] =
+{
+  {
+    "workflow_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ScheduleOrder, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_run_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ScheduleOrder, first_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "command",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ScheduleOrder, command),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__schedule_order__field_indices_by_name[] = {
+  2,   /* field[2] = command */
+  1,   /* field[1] = first_run_id */
+  0,   /* field[0] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__engine__schedule_order__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__schedule_order__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ScheduleOrder",
+  "ScheduleOrder",
+  "Raftoral__Engine__ScheduleOrder",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ScheduleOrder),
+  3,
+  raftoral__engine__schedule_order__field_descriptors,
+  raftoral__engine__schedule_order__field_indices_by_name,
+  1,  raftoral__engine__schedule_order__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__schedule_order__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__order_answer__field_descriptors[5] =
+{
+  {
+    "must_wait",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__OrderAnswer, must_wait),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_id_taken",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__OrderAnswer, is_id_taken),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_id_spent",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__OrderAnswer, is_id_spent),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "problem",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__OrderAnswer, problem),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_missing",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__OrderAnswer, is_missing),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__order_answer__field_indices_by_name[] = {
+  2,   /* field[2] = is_id_spent */
+  1,   /* field[1] = is_id_taken */
+  4,   /* field[4] = is_missing */
+  0,   /* field[0] = must_wait */
+  3,   /* field[3] = problem */
+};
+static const ProtobufCIntRange raftoral__engine__order_answer__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__order_answer__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.OrderAnswer",
+  "OrderAnswer",
+  "Raftoral__Engine__OrderAnswer",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__OrderAnswer),
+  5,
+  raftoral__engine__order_answer__field_descriptors,
+  raftoral__engine__order_answer__field_indices_by_name,
+  1,  raftoral__engine__order_answer__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__order_answer__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__schedule_report__field_descriptors[7] =
+{
+  {
+    "schedule_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ScheduleReport, schedule_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ScheduleReport, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_run_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ScheduleReport, first_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ScheduleReport, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "status",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ScheduleReport, status),
+    &temporal__api__enums__v1__workflow_execution_status__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "outcome",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ScheduleReport, outcome),
+    &raftoral__engine__schedule_outcome__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_imported",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ScheduleReport, is_imported),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__schedule_report__field_indices_by_name[] = {
+  2,   /* field[2] = first_run_id */
+  6,   /* field[6] = is_imported */
+  5,   /* field[5] = outcome */
+  3,   /* field[3] = run */
+  0,   /* field[0] = schedule_id */
+  4,   /* field[4] = status */
+  1,   /* field[1] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__engine__schedule_report__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__schedule_report__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ScheduleReport",
+  "ScheduleReport",
+  "Raftoral__Engine__ScheduleReport",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ScheduleReport),
+  7,
+  raftoral__engine__schedule_report__field_descriptors,
+  raftoral__engine__schedule_report__field_indices_by_name,
+  1,  raftoral__engine__schedule_report__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__schedule_report__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__past_pause__field_descriptors[2] =

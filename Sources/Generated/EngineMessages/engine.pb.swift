@@ -1804,8 +1804,10 @@ public struct BatchJob: ComparedByEncoding {
     /// Who has started it, as events have it.
     public var principal: [UInt8]
     public var variant: Optional<BatchVariant>
+    /// In a spread namespace.
+    public var part: Optional<BatchPart>
 
-    public init(number: LogIndex = 0, namespace: UInt32 = 0, request: Temporal.StartBatchOperationRequest, fingerprint: UInt64 = 0, state: Temporal.BatchOperationState = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, totalCount: Int64 = 0, completedCount: Int64 = 0, failedCount: Int64 = 0, position: ListPosition? = nil, problem: String = "", selection: BatchSelection? = nil, partCount: Int64 = 0, wait: String = "", principal: [UInt8] = [], variant: BatchVariant? = nil) {
+    public init(number: LogIndex = 0, namespace: UInt32 = 0, request: Temporal.StartBatchOperationRequest, fingerprint: UInt64 = 0, state: Temporal.BatchOperationState = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, totalCount: Int64 = 0, completedCount: Int64 = 0, failedCount: Int64 = 0, position: ListPosition? = nil, problem: String = "", selection: BatchSelection? = nil, partCount: Int64 = 0, wait: String = "", principal: [UInt8] = [], variant: BatchVariant? = nil, part: BatchPart? = nil) {
         self.number = number
         self.namespace = namespace
         self.request = request
@@ -1823,6 +1825,7 @@ public struct BatchJob: ComparedByEncoding {
         self.wait = wait
         self.principal = principal
         self.variant = variant
+        self.part = part
     }
 }
 
@@ -1857,11 +1860,13 @@ extension BatchJob: ProtobufMessage {
             partCount: raw.pointee.part_count,
             wait: try FieldReader.text(raw.pointee.wait, "raftoral.engine.BatchJob.wait"),
             principal: FieldReader.bytes(raw.pointee.principal),
-            variant: try FieldReader.message(raw.pointee.variant))
+            variant: try FieldReader.message(raw.pointee.variant),
+            part: try FieldReader.message(raw.pointee.part))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.part { do { let mark = writer.count; value.write(to: &writer); writer.header(340, since: mark) } }
         if let value = self.variant { do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) } }
         if !self.principal.isEmpty { writer.bytes(170, self.principal) }
         if !self.wait.isEmpty { writer.text(142, self.wait) }
@@ -1879,6 +1884,112 @@ extension BatchJob: ProtobufMessage {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(3, since: mark) }
         if self.namespace != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.namespace)) }
         if self.number.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.number.rawValue)) }
+    }
+}
+
+/// One shard's share of a batch job. The job at the home runs until all parts have ended, and then has their sum.
+public struct BatchPart: ComparedByEncoding {
+    /// Of the shard when the part began.
+    public var hashRange: HashRange
+    /// When the job began at the home; with the job's id it names the job.
+    public var homeMilliseconds: Int64
+    public var hasEnded: Bool
+    /// Why it has ended early.
+    public var failure: String
+    /// The home may still ask for it, so it is not forgotten.
+    public var isAwaited: Bool
+
+    public init(hashRange: HashRange = 0, homeMilliseconds: Int64 = 0, hasEnded: Bool = false, failure: String = "", isAwaited: Bool = false) {
+        self.hashRange = hashRange
+        self.homeMilliseconds = homeMilliseconds
+        self.hasEnded = hasEnded
+        self.failure = failure
+        self.isAwaited = isAwaited
+    }
+}
+
+extension BatchPart: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__BatchPart
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__batch_part__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.BatchPart" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__batch_part__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.engine.BatchPart.hash_range"),
+            homeMilliseconds: raw.pointee.home_milliseconds,
+            hasEnded: raw.pointee.has_ended != 0,
+            failure: try FieldReader.text(raw.pointee.failure, "raftoral.engine.BatchPart.failure"),
+            isAwaited: raw.pointee.is_awaited != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.isAwaited { writer.varint(5, self.isAwaited ? 1 : 0) }
+        if !self.failure.isEmpty { writer.text(4, self.failure) }
+        if self.hasEnded { writer.varint(3, self.hasEnded ? 1 : 0) }
+        if self.homeMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.homeMilliseconds)) }
+        if self.hashRange.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.hashRange.rawValue)) }
+    }
+}
+
+public struct BatchProgress: ComparedByEncoding {
+    public var totalCount: Int64
+    public var completedCount: Int64
+    public var failedCount: Int64
+    public var problem: String
+    public var wait: String
+    /// Why a part has ended early.
+    public var failure: String
+
+    public init(totalCount: Int64 = 0, completedCount: Int64 = 0, failedCount: Int64 = 0, problem: String = "", wait: String = "", failure: String = "") {
+        self.totalCount = totalCount
+        self.completedCount = completedCount
+        self.failedCount = failedCount
+        self.problem = problem
+        self.wait = wait
+        self.failure = failure
+    }
+}
+
+extension BatchProgress: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__BatchProgress
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__batch_progress__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.BatchProgress" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__batch_progress__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            totalCount: raw.pointee.total_count,
+            completedCount: raw.pointee.completed_count,
+            failedCount: raw.pointee.failed_count,
+            problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.BatchProgress.problem"),
+            wait: try FieldReader.text(raw.pointee.wait, "raftoral.engine.BatchProgress.wait"),
+            failure: try FieldReader.text(raw.pointee.failure, "raftoral.engine.BatchProgress.failure"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.failure.isEmpty { writer.text(6, self.failure) }
+        if !self.wait.isEmpty { writer.text(5, self.wait) }
+        if !self.problem.isEmpty { writer.text(4, self.problem) }
+        if self.failedCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.failedCount)) }
+        if self.completedCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.completedCount)) }
+        if self.totalCount != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.totalCount)) }
     }
 }
 
@@ -1974,14 +2085,20 @@ extension ExecutionCommand {
         /// From protocol level 8 on.
         public var selection: Optional<BatchSelection>
         public var variant: Optional<BatchVariant>
+        /// With a failure, the entry ends the part, which then never starts.
+        public var part: Optional<BatchPart>
+        /// `home_milliseconds` of all jobs that run at the home.
+        public var openMilliseconds: [Int64]
 
-        public init(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0, selection: BatchSelection? = nil, variant: BatchVariant? = nil) {
+        public init(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0, selection: BatchSelection? = nil, variant: BatchVariant? = nil, part: BatchPart? = nil, openMilliseconds: [Int64] = []) {
             self.request = request
             self.totalCount = totalCount
             self.position = position
             self.fingerprint = fingerprint
             self.selection = selection
             self.variant = variant
+            self.part = part
+            self.openMilliseconds = openMilliseconds
         }
     }
 }
@@ -1997,11 +2114,15 @@ extension ExecutionCommand.StartBatch: ProtobufMapped {
             position: try FieldReader.message(raw.pointee.position),
             fingerprint: raw.pointee.fingerprint,
             selection: try FieldReader.message(raw.pointee.selection),
-            variant: try FieldReader.message(raw.pointee.variant))
+            variant: try FieldReader.message(raw.pointee.variant),
+            part: try FieldReader.message(raw.pointee.part),
+            openMilliseconds: FieldReader.numbers(raw.pointee.n_open_milliseconds, raw.pointee.open_milliseconds))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.openMilliseconds.isEmpty { let mark = writer.count; for element in self.openMilliseconds.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(341, since: mark) }
+        if let value = self.part { do { let mark = writer.count; value.write(to: &writer); writer.header(340, since: mark) } }
         if let value = self.variant { do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) } }
         if let value = self.selection { do { let mark = writer.count; value.write(to: &writer); writer.header(140, since: mark) } }
         if self.fingerprint != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.fingerprint)) }
@@ -2087,10 +2208,13 @@ extension ExecutionCommand {
         public var jobID: String
         /// Empty: it has acted on all runs.
         public var problem: String
+        /// At the home of a spread namespace: all parts have ended.
+        public var sum: Optional<BatchProgress>
 
-        public init(jobID: String = "", problem: String = "") {
+        public init(jobID: String = "", problem: String = "", sum: BatchProgress? = nil) {
             self.jobID = jobID
             self.problem = problem
+            self.sum = sum
         }
     }
 }
@@ -2102,11 +2226,13 @@ extension ExecutionCommand.EndBatch: ProtobufMapped {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             jobID: try FieldReader.text(raw.pointee.job_id, "raftoral.engine.EndBatch.job_id"),
-            problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.EndBatch.problem"))
+            problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.EndBatch.problem"),
+            sum: try FieldReader.message(raw.pointee.sum))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.sum { do { let mark = writer.count; value.write(to: &writer); writer.header(340, since: mark) } }
         if !self.problem.isEmpty { writer.text(2, self.problem) }
         if !self.jobID.isEmpty { writer.text(1, self.jobID) }
     }

@@ -169,14 +169,17 @@ extension ExecutionCommand {
         public var functionVersion: UInt32
         public var owner: NodeID
         public var ownerIncarnation: Incarnation
+        /// Another shard owns the workflow id.
+        public var isRemote: Bool
 
-        public init(scheduleID: String = "", workflowID: String = "", runID: String = "", functionVersion: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0) {
+        public init(scheduleID: String = "", workflowID: String = "", runID: String = "", functionVersion: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, isRemote: Bool = false) {
             self.scheduleID = scheduleID
             self.workflowID = workflowID
             self.runID = runID
             self.functionVersion = functionVersion
             self.owner = owner
             self.ownerIncarnation = ownerIncarnation
+            self.isRemote = isRemote
         }
     }
 }
@@ -192,11 +195,13 @@ extension ExecutionCommand.AdvanceSchedule: ProtobufMapped {
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.AdvanceSchedule.run_id"),
             functionVersion: raw.pointee.function_version,
             owner: try FieldReader.identifier(raw.pointee.owner, "raftoral.engine.AdvanceSchedule.owner"),
-            ownerIncarnation: try FieldReader.identifier(raw.pointee.owner_incarnation, "raftoral.engine.AdvanceSchedule.owner_incarnation"))
+            ownerIncarnation: try FieldReader.identifier(raw.pointee.owner_incarnation, "raftoral.engine.AdvanceSchedule.owner_incarnation"),
+            isRemote: raw.pointee.is_remote != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isRemote { writer.varint(340, self.isRemote ? 1 : 0) }
         if self.ownerIncarnation.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.ownerIncarnation.rawValue)) }
         if self.owner.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.owner.rawValue)) }
         if self.functionVersion != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.functionVersion)) }
@@ -418,8 +423,9 @@ public struct ScheduleProgress: ComparedByEncoding {
     public var blockedCount: Int64
     /// When the first of them came.
     public var blockedMilliseconds: Int64
+    public var remote: Optional<RemoteRuns>
 
-    public init(policies: Temporal.SchedulePolicies, state: Temporal.ScheduleState, zone: String = "", revision: UInt64 = 0, createdMilliseconds: Int64 = 0, updatedMilliseconds: Int64 = 0, cursorSeconds: Int64 = 0, nextSeconds: Int64 = 0, nextMilliseconds: Int64 = 0, dueMilliseconds: Int64 = 0, buffer: [BufferedAction] = [], backfills: [PendingBackfill] = [], running: ScheduledRun? = nil, recent: [Temporal.ScheduleActionResult] = [], actionCount: Int64 = 0, missedCount: Int64 = 0, skippedCount: Int64 = 0, droppedCount: Int64 = 0, requestHashes: [UInt64] = [], pausedMilliseconds: Int64 = 0, pauses: [PastPause] = [], blockedCount: Int64 = 0, blockedMilliseconds: Int64 = 0) {
+    public init(policies: Temporal.SchedulePolicies, state: Temporal.ScheduleState, zone: String = "", revision: UInt64 = 0, createdMilliseconds: Int64 = 0, updatedMilliseconds: Int64 = 0, cursorSeconds: Int64 = 0, nextSeconds: Int64 = 0, nextMilliseconds: Int64 = 0, dueMilliseconds: Int64 = 0, buffer: [BufferedAction] = [], backfills: [PendingBackfill] = [], running: ScheduledRun? = nil, recent: [Temporal.ScheduleActionResult] = [], actionCount: Int64 = 0, missedCount: Int64 = 0, skippedCount: Int64 = 0, droppedCount: Int64 = 0, requestHashes: [UInt64] = [], pausedMilliseconds: Int64 = 0, pauses: [PastPause] = [], blockedCount: Int64 = 0, blockedMilliseconds: Int64 = 0, remote: RemoteRuns? = nil) {
         self.policies = policies
         self.state = state
         self.zone = zone
@@ -443,6 +449,7 @@ public struct ScheduleProgress: ComparedByEncoding {
         self.pauses = pauses
         self.blockedCount = blockedCount
         self.blockedMilliseconds = blockedMilliseconds
+        self.remote = remote
     }
 }
 
@@ -483,11 +490,13 @@ extension ScheduleProgress: ProtobufMessage {
             pausedMilliseconds: raw.pointee.paused_milliseconds,
             pauses: try FieldReader.list(raw.pointee.n_pauses, raw.pointee.pauses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ScheduleProgress.pauses") },
             blockedCount: raw.pointee.blocked_count,
-            blockedMilliseconds: raw.pointee.blocked_milliseconds)
+            blockedMilliseconds: raw.pointee.blocked_milliseconds,
+            remote: try FieldReader.message(raw.pointee.remote))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.remote { do { let mark = writer.count; value.write(to: &writer); writer.header(340, since: mark) } }
         if self.blockedMilliseconds != 0 { writer.varint(23, UInt64(truncatingIfNeeded: self.blockedMilliseconds)) }
         if self.blockedCount != 0 { writer.varint(22, UInt64(truncatingIfNeeded: self.blockedCount)) }
         for element in self.pauses.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(21, since: mark) } }
@@ -511,6 +520,338 @@ extension ScheduleProgress: ProtobufMessage {
         if !self.zone.isEmpty { writer.text(3, self.zone) }
         do { let mark = writer.count; self.state.write(to: &writer); writer.header(2, since: mark) }
         do { let mark = writer.count; self.policies.write(to: &writer); writer.header(1, since: mark) }
+    }
+}
+
+/// What a schedule keeps about its runs in other shards.
+public struct RemoteRuns: ComparedByEncoding {
+    @usableFromInline final class Fields: @unchecked Sendable {
+        @usableFromInline var order: Optional<PendingOrder>
+        @usableFromInline var heard: [HeardChain]
+        @usableFromInline var refusalCount: UInt32
+        @usableFromInline var checkedMilliseconds: Int64
+        @usableFromInline var missingMilliseconds: Int64
+        init(order: PendingOrder?, heard: [HeardChain], refusalCount: UInt32, checkedMilliseconds: Int64, missingMilliseconds: Int64) {
+            self.order = order
+            self.heard = heard
+            self.refusalCount = refusalCount
+            self.checkedMilliseconds = checkedMilliseconds
+            self.missingMilliseconds = missingMilliseconds
+        }
+    }
+
+    @usableFromInline var _fields: Fields
+    @inlinable public var order: PendingOrder? {
+        _read { yield _fields.order }
+        _modify { _own(); yield &_fields.order }
+    }
+    @inlinable public var heard: [HeardChain] {
+        _read { yield _fields.heard }
+        _modify { _own(); yield &_fields.heard }
+    }
+    /// Of the last orders, which have achieved nothing.
+    @inlinable public var refusalCount: UInt32 {
+        _read { yield _fields.refusalCount }
+        _modify { _own(); yield &_fields.refusalCount }
+    }
+    /// When it last asked whether the running workflow still exists.
+    @inlinable public var checkedMilliseconds: Int64 {
+        _read { yield _fields.checkedMilliseconds }
+        _modify { _own(); yield &_fields.checkedMilliseconds }
+    }
+    /// Since when that workflow is known not to run, without a report of its end.
+    @inlinable public var missingMilliseconds: Int64 {
+        _read { yield _fields.missingMilliseconds }
+        _modify { _own(); yield &_fields.missingMilliseconds }
+    }
+
+    public init(order: PendingOrder? = nil, heard: [HeardChain] = [], refusalCount: UInt32 = 0, checkedMilliseconds: Int64 = 0, missingMilliseconds: Int64 = 0) {
+        _fields = Fields(order: order, heard: heard, refusalCount: refusalCount, checkedMilliseconds: checkedMilliseconds, missingMilliseconds: missingMilliseconds)
+    }
+
+    @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(order: _fields.order, heard: _fields.heard, refusalCount: _fields.refusalCount, checkedMilliseconds: _fields.checkedMilliseconds, missingMilliseconds: _fields.missingMilliseconds) }
+}
+
+extension RemoteRuns: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__RemoteRuns
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__remote_runs__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.RemoteRuns" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__remote_runs__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            order: try FieldReader.message(raw.pointee.order),
+            heard: try FieldReader.list(raw.pointee.n_heard, raw.pointee.heard) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.RemoteRuns.heard") },
+            refusalCount: raw.pointee.refusal_count,
+            checkedMilliseconds: raw.pointee.checked_milliseconds,
+            missingMilliseconds: raw.pointee.missing_milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.missingMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.missingMilliseconds)) }
+        if self.checkedMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.checkedMilliseconds)) }
+        if self.refusalCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.refusalCount)) }
+        for element in self.heard.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.order { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
+    }
+}
+
+/// A message to another shard that has no answer yet.
+public struct PendingOrder: ComparedByEncoding {
+    /// The entry that has made it.
+    public var startedIndex: LogIndex
+    public var workflowID: String
+    public var firstRunID: String
+    /// For a start.
+    public var action: Optional<BufferedAction>
+    /// ExecutionCommand that cancels or terminates; without it and an action, the order only checks.
+    public var ending: [UInt8]
+    /// Of a start, if an update has replaced it since.
+    public var definition: [UInt8]
+    public var milliseconds: Int64
+
+    public init(startedIndex: LogIndex = 0, workflowID: String = "", firstRunID: String = "", action: BufferedAction? = nil, ending: [UInt8] = [], definition: [UInt8] = [], milliseconds: Int64 = 0) {
+        self.startedIndex = startedIndex
+        self.workflowID = workflowID
+        self.firstRunID = firstRunID
+        self.action = action
+        self.ending = ending
+        self.definition = definition
+        self.milliseconds = milliseconds
+    }
+}
+
+extension PendingOrder: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__PendingOrder
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__pending_order__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.PendingOrder" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__pending_order__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            startedIndex: try FieldReader.identifier(raw.pointee.started_index, "raftoral.engine.PendingOrder.started_index"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.PendingOrder.workflow_id"),
+            firstRunID: try FieldReader.text(raw.pointee.first_run_id, "raftoral.engine.PendingOrder.first_run_id"),
+            action: try FieldReader.message(raw.pointee.action),
+            ending: FieldReader.bytes(raw.pointee.ending),
+            definition: FieldReader.bytes(raw.pointee.definition),
+            milliseconds: raw.pointee.milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.milliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.milliseconds)) }
+        if !self.definition.isEmpty { writer.bytes(6, self.definition) }
+        if !self.ending.isEmpty { writer.bytes(5, self.ending) }
+        if let value = self.action { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.firstRunID.isEmpty { writer.text(3, self.firstRunID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if self.startedIndex.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.startedIndex.rawValue)) }
+    }
+}
+
+/// Reports of earlier runs of the chain are outdated.
+public struct HeardChain: ComparedByEncoding {
+    public var firstRunID: String
+    public var run: LogIndex
+
+    public init(firstRunID: String = "", run: LogIndex = 0) {
+        self.firstRunID = firstRunID
+        self.run = run
+    }
+}
+
+extension HeardChain: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__HeardChain
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__heard_chain__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.HeardChain" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__heard_chain__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            firstRunID: try FieldReader.text(raw.pointee.first_run_id, "raftoral.engine.HeardChain.first_run_id"),
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.HeardChain.run"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.run.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+        if !self.firstRunID.isEmpty { writer.text(1, self.firstRunID) }
+    }
+}
+
+/// From a schedule to the shard of its workflow.
+public struct ScheduleOrder: ComparedByEncoding {
+    public var workflowID: String
+    public var firstRunID: String
+    /// ExecutionCommand that starts, cancels or terminates; empty: it only checks.
+    public var command: [UInt8]
+
+    public init(workflowID: String = "", firstRunID: String = "", command: [UInt8] = []) {
+        self.workflowID = workflowID
+        self.firstRunID = firstRunID
+        self.command = command
+    }
+}
+
+extension ScheduleOrder: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__ScheduleOrder
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__schedule_order__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.ScheduleOrder" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__schedule_order__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.ScheduleOrder.workflow_id"),
+            firstRunID: try FieldReader.text(raw.pointee.first_run_id, "raftoral.engine.ScheduleOrder.first_run_id"),
+            command: FieldReader.bytes(raw.pointee.command))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.command.isEmpty { writer.bytes(3, self.command) }
+        if !self.firstRunID.isEmpty { writer.text(2, self.firstRunID) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
+    }
+}
+
+public struct OrderAnswer: ComparedByEncoding {
+    /// A quota or an import refuses it for now.
+    public var mustWait: Bool
+    /// By a running workflow.
+    public var isIDTaken: Bool
+    /// By an ended one.
+    public var isIDSpent: Bool
+    /// Why the workflow can never start.
+    public var problem: String
+    /// The workflow does not run.
+    public var isMissing: Bool
+
+    public init(mustWait: Bool = false, isIDTaken: Bool = false, isIDSpent: Bool = false, problem: String = "", isMissing: Bool = false) {
+        self.mustWait = mustWait
+        self.isIDTaken = isIDTaken
+        self.isIDSpent = isIDSpent
+        self.problem = problem
+        self.isMissing = isMissing
+    }
+}
+
+extension OrderAnswer: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__OrderAnswer
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__order_answer__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.OrderAnswer" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__order_answer__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            mustWait: raw.pointee.must_wait != 0,
+            isIDTaken: raw.pointee.is_id_taken != 0,
+            isIDSpent: raw.pointee.is_id_spent != 0,
+            problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.OrderAnswer.problem"),
+            isMissing: raw.pointee.is_missing != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.isMissing { writer.varint(5, self.isMissing ? 1 : 0) }
+        if !self.problem.isEmpty { writer.text(4, self.problem) }
+        if self.isIDSpent { writer.varint(3, self.isIDSpent ? 1 : 0) }
+        if self.isIDTaken { writer.varint(2, self.isIDTaken ? 1 : 0) }
+        if self.mustWait { writer.varint(1, self.mustWait ? 1 : 0) }
+    }
+}
+
+/// From a run to its schedule: it has ended, or a reset or an import has made it run.
+public struct ScheduleReport: ComparedByEncoding {
+    public var scheduleID: String
+    public var workflowID: String
+    public var firstRunID: String
+    public var run: LogIndex
+    public var status: Temporal.WorkflowExecutionStatus
+    public var outcome: Optional<ScheduleOutcome>
+    public var isImported: Bool
+
+    public init(scheduleID: String = "", workflowID: String = "", firstRunID: String = "", run: LogIndex = 0, status: Temporal.WorkflowExecutionStatus = .unspecified, outcome: ScheduleOutcome? = nil, isImported: Bool = false) {
+        self.scheduleID = scheduleID
+        self.workflowID = workflowID
+        self.firstRunID = firstRunID
+        self.run = run
+        self.status = status
+        self.outcome = outcome
+        self.isImported = isImported
+    }
+}
+
+extension ScheduleReport: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__ScheduleReport
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__schedule_report__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.ScheduleReport" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__schedule_report__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            scheduleID: try FieldReader.text(raw.pointee.schedule_id, "raftoral.engine.ScheduleReport.schedule_id"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.ScheduleReport.workflow_id"),
+            firstRunID: try FieldReader.text(raw.pointee.first_run_id, "raftoral.engine.ScheduleReport.first_run_id"),
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.ScheduleReport.run"),
+            status: Temporal.WorkflowExecutionStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.status.rawValue)),
+            outcome: try FieldReader.message(raw.pointee.outcome),
+            isImported: raw.pointee.is_imported != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.isImported { writer.varint(7, self.isImported ? 1 : 0) }
+        if let value = self.outcome { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if self.status.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        if self.run.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+        if !self.firstRunID.isEmpty { writer.text(3, self.firstRunID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.scheduleID.isEmpty { writer.text(1, self.scheduleID) }
     }
 }
 

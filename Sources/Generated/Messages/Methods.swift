@@ -208,5 +208,8 @@ extension Method {
         Method("/grpc.health.v1.Health/Watch", role: .anyone, audit: .none),
         Method("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", role: .reader, audit: .none),
         Method("/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", role: .reader, audit: .none),
+        Method("/raftoral.ShardJobService/SyncBatchPart", role: .peer, audit: .none, namespace: .existing, level: 8, node: .leader, size: .peer, target: "namespace=1"),
+        Method("/raftoral.ShardJobService/ExamineRelative", role: .peer, audit: .none, namespace: .existing, level: 8, size: .peer, target: "namespace=1 workflowId=2 runId=3"),
+        Method("/raftoral.ShardJobService/ResetRelative", role: .peer, audit: .none, namespace: .existing, level: 8, size: .peer, target: "namespace=1"),
     ]
 }

@@ -60,6 +60,8 @@ typedef struct Raftoral__Engine__ChangeDeployment Raftoral__Engine__ChangeDeploy
 typedef struct Raftoral__Engine__JoinVersion Raftoral__Engine__JoinVersion;
 typedef struct Raftoral__Engine__ChangeRunOptions Raftoral__Engine__ChangeRunOptions;
 typedef struct Raftoral__Engine__BatchJob Raftoral__Engine__BatchJob;
+typedef struct Raftoral__Engine__BatchPart Raftoral__Engine__BatchPart;
+typedef struct Raftoral__Engine__BatchProgress Raftoral__Engine__BatchProgress;
 typedef struct Raftoral__Engine__BatchVariant Raftoral__Engine__BatchVariant;
 typedef struct Raftoral__Engine__BatchSelection Raftoral__Engine__BatchSelection;
 typedef struct Raftoral__Engine__StartBatch Raftoral__Engine__StartBatch;
@@ -1233,10 +1235,61 @@ struct  Raftoral__Engine__BatchJob
    */
   ProtobufCBinaryData principal;
   Raftoral__Engine__BatchVariant *variant;
+  /*
+   * in a spread namespace
+   */
+  Raftoral__Engine__BatchPart *part;
 };
 #define RAFTORAL__ENGINE__BATCH_JOB__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_job__descriptor) \
-    , 0, 0, NULL, 0, TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_UNSPECIFIED, 0, 0, 0, 0, 0, NULL, (char *)protobuf_c_empty_string, NULL, 0, (char *)protobuf_c_empty_string, {0,NULL}, NULL }
+    , 0, 0, NULL, 0, TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_UNSPECIFIED, 0, 0, 0, 0, 0, NULL, (char *)protobuf_c_empty_string, NULL, 0, (char *)protobuf_c_empty_string, {0,NULL}, NULL, NULL }
+
+
+/*
+ * One shard's share of a batch job. The job at the home runs until all parts have ended, and then has their sum.
+ */
+struct  Raftoral__Engine__BatchPart
+{
+  ProtobufCMessage base;
+  /*
+   * of the shard when the part began
+   */
+  uint64_t hash_range;
+  /*
+   * when the job began at the home; with the job's id it names the job
+   */
+  int64_t home_milliseconds;
+  protobuf_c_boolean has_ended;
+  /*
+   * why it has ended early
+   */
+  char *failure;
+  /*
+   * the home may still ask for it, so it is not forgotten
+   */
+  protobuf_c_boolean is_awaited;
+};
+#define RAFTORAL__ENGINE__BATCH_PART__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_part__descriptor) \
+    , 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__Engine__BatchProgress
+{
+  ProtobufCMessage base;
+  int64_t total_count;
+  int64_t completed_count;
+  int64_t failed_count;
+  char *problem;
+  char *wait;
+  /*
+   * why a part has ended early
+   */
+  char *failure;
+};
+#define RAFTORAL__ENGINE__BATCH_PROGRESS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_progress__descriptor) \
+    , 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1295,10 +1348,19 @@ struct  Raftoral__Engine__StartBatch
    */
   Raftoral__Engine__BatchSelection *selection;
   Raftoral__Engine__BatchVariant *variant;
+  /*
+   * with a failure, the entry ends the part, which then never starts
+   */
+  Raftoral__Engine__BatchPart *part;
+  /*
+   * `home_milliseconds` of all jobs that run at the home
+   */
+  size_t n_open_milliseconds;
+  int64_t *open_milliseconds;
 };
 #define RAFTORAL__ENGINE__START_BATCH__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_batch__descriptor) \
-    , NULL, 0, NULL, 0, NULL, NULL }
+    , NULL, 0, NULL, 0, NULL, NULL, NULL, 0,NULL }
 
 
 /*
@@ -1359,10 +1421,14 @@ struct  Raftoral__Engine__EndBatch
    * empty: it has acted on all runs
    */
   char *problem;
+  /*
+   * at the home of a spread namespace: all parts have ended
+   */
+  Raftoral__Engine__BatchProgress *sum;
 };
 #define RAFTORAL__ENGINE__END_BATCH__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__end_batch__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL }
 
 
 struct  Raftoral__Engine__RegisterNamespace
@@ -3298,6 +3364,44 @@ Raftoral__Engine__BatchJob *
 void   raftoral__engine__batch_job__free_unpacked
                      (Raftoral__Engine__BatchJob *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__BatchPart methods */
+void   raftoral__engine__batch_part__init
+                     (Raftoral__Engine__BatchPart         *message);
+size_t raftoral__engine__batch_part__get_packed_size
+                     (const Raftoral__Engine__BatchPart   *message);
+size_t raftoral__engine__batch_part__pack
+                     (const Raftoral__Engine__BatchPart   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__batch_part__pack_to_buffer
+                     (const Raftoral__Engine__BatchPart   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__BatchPart *
+       raftoral__engine__batch_part__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__batch_part__free_unpacked
+                     (Raftoral__Engine__BatchPart *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__BatchProgress methods */
+void   raftoral__engine__batch_progress__init
+                     (Raftoral__Engine__BatchProgress         *message);
+size_t raftoral__engine__batch_progress__get_packed_size
+                     (const Raftoral__Engine__BatchProgress   *message);
+size_t raftoral__engine__batch_progress__pack
+                     (const Raftoral__Engine__BatchProgress   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__batch_progress__pack_to_buffer
+                     (const Raftoral__Engine__BatchProgress   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__BatchProgress *
+       raftoral__engine__batch_progress__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__batch_progress__free_unpacked
+                     (Raftoral__Engine__BatchProgress *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__BatchVariant methods */
 void   raftoral__engine__batch_variant__init
                      (Raftoral__Engine__BatchVariant         *message);
@@ -4545,6 +4649,12 @@ typedef void (*Raftoral__Engine__ChangeRunOptions_Closure)
 typedef void (*Raftoral__Engine__BatchJob_Closure)
                  (const Raftoral__Engine__BatchJob *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__BatchPart_Closure)
+                 (const Raftoral__Engine__BatchPart *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__BatchProgress_Closure)
+                 (const Raftoral__Engine__BatchProgress *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__BatchVariant_Closure)
                  (const Raftoral__Engine__BatchVariant *message,
                   void *closure_data);
@@ -4779,6 +4889,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__change_deployment__des
 extern const ProtobufCMessageDescriptor raftoral__engine__join_version__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__change_run_options__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__batch_part__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__batch_progress__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_variant__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_selection__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor;

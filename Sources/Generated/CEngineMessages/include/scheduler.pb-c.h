@@ -29,6 +29,12 @@ typedef struct Raftoral__Engine__SetTimeZone Raftoral__Engine__SetTimeZone;
 typedef struct Raftoral__Engine__TimeZoneRules Raftoral__Engine__TimeZoneRules;
 typedef struct Raftoral__Engine__ScheduleDefinition Raftoral__Engine__ScheduleDefinition;
 typedef struct Raftoral__Engine__ScheduleProgress Raftoral__Engine__ScheduleProgress;
+typedef struct Raftoral__Engine__RemoteRuns Raftoral__Engine__RemoteRuns;
+typedef struct Raftoral__Engine__PendingOrder Raftoral__Engine__PendingOrder;
+typedef struct Raftoral__Engine__HeardChain Raftoral__Engine__HeardChain;
+typedef struct Raftoral__Engine__ScheduleOrder Raftoral__Engine__ScheduleOrder;
+typedef struct Raftoral__Engine__OrderAnswer Raftoral__Engine__OrderAnswer;
+typedef struct Raftoral__Engine__ScheduleReport Raftoral__Engine__ScheduleReport;
 typedef struct Raftoral__Engine__PastPause Raftoral__Engine__PastPause;
 typedef struct Raftoral__Engine__BufferedAction Raftoral__Engine__BufferedAction;
 typedef struct Raftoral__Engine__PendingBackfill Raftoral__Engine__PendingBackfill;
@@ -117,10 +123,14 @@ struct  Raftoral__Engine__AdvanceSchedule
   uint32_t function_version;
   uint64_t owner;
   uint64_t owner_incarnation;
+  /*
+   * another shard owns the workflow id
+   */
+  protobuf_c_boolean is_remote;
 };
 #define RAFTORAL__ENGINE__ADVANCE_SCHEDULE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__advance_schedule__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
 
 
 /*
@@ -275,10 +285,149 @@ struct  Raftoral__Engine__ScheduleProgress
    * when the first of them came
    */
   int64_t blocked_milliseconds;
+  Raftoral__Engine__RemoteRuns *remote;
 };
 #define RAFTORAL__ENGINE__SCHEDULE_PROGRESS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__schedule_progress__descriptor) \
-    , NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, 0,NULL, 0, 0, 0, 0, 0,NULL, 0, 0,NULL, 0, 0 }
+    , NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, 0,NULL, 0, 0, 0, 0, 0,NULL, 0, 0,NULL, 0, 0, NULL }
+
+
+/*
+ * What a schedule keeps about its runs in other shards.
+ */
+struct  Raftoral__Engine__RemoteRuns
+{
+  ProtobufCMessage base;
+  Raftoral__Engine__PendingOrder *order;
+  size_t n_heard;
+  Raftoral__Engine__HeardChain **heard;
+  /*
+   * of the last orders, which have achieved nothing
+   */
+  uint32_t refusal_count;
+  /*
+   * when it last asked whether the running workflow still exists
+   */
+  int64_t checked_milliseconds;
+  /*
+   * since when that workflow is known not to run, without a report of its end
+   */
+  int64_t missing_milliseconds;
+};
+#define RAFTORAL__ENGINE__REMOTE_RUNS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__remote_runs__descriptor) \
+    , NULL, 0,NULL, 0, 0, 0 }
+
+
+/*
+ * A message to another shard that has no answer yet.
+ */
+struct  Raftoral__Engine__PendingOrder
+{
+  ProtobufCMessage base;
+  /*
+   * the entry that has made it
+   */
+  uint64_t started_index;
+  char *workflow_id;
+  char *first_run_id;
+  /*
+   * for a start
+   */
+  Raftoral__Engine__BufferedAction *action;
+  /*
+   * ExecutionCommand that cancels or terminates; without it and an action, the order only checks
+   */
+  ProtobufCBinaryData ending;
+  /*
+   * of a start, if an update has replaced it since
+   */
+  ProtobufCBinaryData definition;
+  int64_t milliseconds;
+};
+#define RAFTORAL__ENGINE__PENDING_ORDER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_order__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, {0,NULL}, {0,NULL}, 0 }
+
+
+/*
+ * Reports of earlier runs of the chain are outdated.
+ */
+struct  Raftoral__Engine__HeardChain
+{
+  ProtobufCMessage base;
+  char *first_run_id;
+  uint64_t run;
+};
+#define RAFTORAL__ENGINE__HEARD_CHAIN__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__heard_chain__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * From a schedule to the shard of its workflow.
+ */
+struct  Raftoral__Engine__ScheduleOrder
+{
+  ProtobufCMessage base;
+  char *workflow_id;
+  char *first_run_id;
+  /*
+   * ExecutionCommand that starts, cancels or terminates; empty: it only checks
+   */
+  ProtobufCBinaryData command;
+};
+#define RAFTORAL__ENGINE__SCHEDULE_ORDER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__schedule_order__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL} }
+
+
+struct  Raftoral__Engine__OrderAnswer
+{
+  ProtobufCMessage base;
+  /*
+   * a quota or an import refuses it for now
+   */
+  protobuf_c_boolean must_wait;
+  /*
+   * by a running workflow
+   */
+  protobuf_c_boolean is_id_taken;
+  /*
+   * by an ended one
+   */
+  protobuf_c_boolean is_id_spent;
+  /*
+   * why the workflow can never start
+   */
+  char *problem;
+  /*
+   * the workflow does not run
+   */
+  protobuf_c_boolean is_missing;
+};
+#define RAFTORAL__ENGINE__ORDER_ANSWER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__order_answer__descriptor) \
+    , 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * From a run to its schedule: it has ended, or a reset or an import has made it run.
+ */
+struct  Raftoral__Engine__ScheduleReport
+{
+  ProtobufCMessage base;
+  char *schedule_id;
+  char *workflow_id;
+  char *first_run_id;
+  uint64_t run;
+  Temporal__Api__Enums__V1__WorkflowExecutionStatus status;
+  Raftoral__Engine__ScheduleOutcome *outcome;
+  protobuf_c_boolean is_imported;
+};
+#define RAFTORAL__ENGINE__SCHEDULE_REPORT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__schedule_report__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, NULL, 0 }
 
 
 /*
@@ -569,6 +718,120 @@ Raftoral__Engine__ScheduleProgress *
 void   raftoral__engine__schedule_progress__free_unpacked
                      (Raftoral__Engine__ScheduleProgress *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__RemoteRuns methods */
+void   raftoral__engine__remote_runs__init
+                     (Raftoral__Engine__RemoteRuns         *message);
+size_t raftoral__engine__remote_runs__get_packed_size
+                     (const Raftoral__Engine__RemoteRuns   *message);
+size_t raftoral__engine__remote_runs__pack
+                     (const Raftoral__Engine__RemoteRuns   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__remote_runs__pack_to_buffer
+                     (const Raftoral__Engine__RemoteRuns   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__RemoteRuns *
+       raftoral__engine__remote_runs__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__remote_runs__free_unpacked
+                     (Raftoral__Engine__RemoteRuns *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__PendingOrder methods */
+void   raftoral__engine__pending_order__init
+                     (Raftoral__Engine__PendingOrder         *message);
+size_t raftoral__engine__pending_order__get_packed_size
+                     (const Raftoral__Engine__PendingOrder   *message);
+size_t raftoral__engine__pending_order__pack
+                     (const Raftoral__Engine__PendingOrder   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__pending_order__pack_to_buffer
+                     (const Raftoral__Engine__PendingOrder   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__PendingOrder *
+       raftoral__engine__pending_order__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__pending_order__free_unpacked
+                     (Raftoral__Engine__PendingOrder *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__HeardChain methods */
+void   raftoral__engine__heard_chain__init
+                     (Raftoral__Engine__HeardChain         *message);
+size_t raftoral__engine__heard_chain__get_packed_size
+                     (const Raftoral__Engine__HeardChain   *message);
+size_t raftoral__engine__heard_chain__pack
+                     (const Raftoral__Engine__HeardChain   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__heard_chain__pack_to_buffer
+                     (const Raftoral__Engine__HeardChain   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__HeardChain *
+       raftoral__engine__heard_chain__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__heard_chain__free_unpacked
+                     (Raftoral__Engine__HeardChain *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ScheduleOrder methods */
+void   raftoral__engine__schedule_order__init
+                     (Raftoral__Engine__ScheduleOrder         *message);
+size_t raftoral__engine__schedule_order__get_packed_size
+                     (const Raftoral__Engine__ScheduleOrder   *message);
+size_t raftoral__engine__schedule_order__pack
+                     (const Raftoral__Engine__ScheduleOrder   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__schedule_order__pack_to_buffer
+                     (const Raftoral__Engine__ScheduleOrder   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ScheduleOrder *
+       raftoral__engine__schedule_order__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__schedule_order__free_unpacked
+                     (Raftoral__Engine__ScheduleOrder *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__OrderAnswer methods */
+void   raftoral__engine__order_answer__init
+                     (Raftoral__Engine__OrderAnswer         *message);
+size_t raftoral__engine__order_answer__get_packed_size
+                     (const Raftoral__Engine__OrderAnswer   *message);
+size_t raftoral__engine__order_answer__pack
+                     (const Raftoral__Engine__OrderAnswer   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__order_answer__pack_to_buffer
+                     (const Raftoral__Engine__OrderAnswer   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__OrderAnswer *
+       raftoral__engine__order_answer__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__order_answer__free_unpacked
+                     (Raftoral__Engine__OrderAnswer *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ScheduleReport methods */
+void   raftoral__engine__schedule_report__init
+                     (Raftoral__Engine__ScheduleReport         *message);
+size_t raftoral__engine__schedule_report__get_packed_size
+                     (const Raftoral__Engine__ScheduleReport   *message);
+size_t raftoral__engine__schedule_report__pack
+                     (const Raftoral__Engine__ScheduleReport   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__schedule_report__pack_to_buffer
+                     (const Raftoral__Engine__ScheduleReport   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ScheduleReport *
+       raftoral__engine__schedule_report__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__schedule_report__free_unpacked
+                     (Raftoral__Engine__ScheduleReport *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__PastPause methods */
 void   raftoral__engine__past_pause__init
                      (Raftoral__Engine__PastPause         *message);
@@ -696,6 +959,24 @@ typedef void (*Raftoral__Engine__ScheduleDefinition_Closure)
 typedef void (*Raftoral__Engine__ScheduleProgress_Closure)
                  (const Raftoral__Engine__ScheduleProgress *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__RemoteRuns_Closure)
+                 (const Raftoral__Engine__RemoteRuns *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__PendingOrder_Closure)
+                 (const Raftoral__Engine__PendingOrder *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__HeardChain_Closure)
+                 (const Raftoral__Engine__HeardChain *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__ScheduleOrder_Closure)
+                 (const Raftoral__Engine__ScheduleOrder *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__OrderAnswer_Closure)
+                 (const Raftoral__Engine__OrderAnswer *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__ScheduleReport_Closure)
+                 (const Raftoral__Engine__ScheduleReport *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__PastPause_Closure)
                  (const Raftoral__Engine__PastPause *message,
                   void *closure_data);
@@ -727,6 +1008,12 @@ extern const ProtobufCMessageDescriptor raftoral__engine__set_time_zone__descrip
 extern const ProtobufCMessageDescriptor raftoral__engine__time_zone_rules__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__schedule_definition__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__schedule_progress__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__remote_runs__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__pending_order__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__heard_chain__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__schedule_order__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__order_answer__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__schedule_report__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__past_pause__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__buffered_action__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__pending_backfill__descriptor;

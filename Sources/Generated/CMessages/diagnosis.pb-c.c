@@ -5408,7 +5408,7 @@ const ProtobufCMessageDescriptor raftoral__get_waits_response__descriptor =
   (ProtobufCMessageInit) raftoral__get_waits_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__run_wait__field_descriptors[13] =
+static const ProtobufCFieldDescriptor raftoral__run_wait__field_descriptors[14] =
 {
   {
     "run_id",
@@ -5566,6 +5566,18 @@ static const ProtobufCFieldDescriptor raftoral__run_wait__field_descriptors[13] 
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_uuid",
+    350,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunWait, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__run_wait__field_indices_by_name[] = {
   9,   /* field[9] = activity_id */
@@ -5575,6 +5587,7 @@ static const unsigned raftoral__run_wait__field_indices_by_name[] = {
   2,   /* field[2] = reason */
   5,   /* field[5] = remedy */
   0,   /* field[0] = run_id */
+  13,   /* field[13] = run_uuid */
   6,   /* field[6] = since_milliseconds */
   12,   /* field[12] = stuck_children */
   4,   /* field[4] = summary */
@@ -5582,10 +5595,11 @@ static const unsigned raftoral__run_wait__field_indices_by_name[] = {
   7,   /* field[7] = until_milliseconds */
   1,   /* field[1] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__run_wait__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__run_wait__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 13 }
+  { 350, 13 },
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor raftoral__run_wait__descriptor =
 {
@@ -5595,10 +5609,10 @@ const ProtobufCMessageDescriptor raftoral__run_wait__descriptor =
   "Raftoral__RunWait",
   "raftoral",
   sizeof(Raftoral__RunWait),
-  13,
+  14,
   raftoral__run_wait__field_descriptors,
   raftoral__run_wait__field_indices_by_name,
-  1,  raftoral__run_wait__number_ranges,
+  2,  raftoral__run_wait__number_ranges,
   (ProtobufCMessageInit) raftoral__run_wait__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

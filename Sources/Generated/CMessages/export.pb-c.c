@@ -309,7 +309,7 @@ const ProtobufCMessageDescriptor raftoral__export_runs_request__descriptor =
   (ProtobufCMessageInit) raftoral__export_runs_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__export_runs_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__export_runs_response__field_descriptors[6] =
 {
   {
     "runs",
@@ -371,18 +371,32 @@ static const ProtobufCFieldDescriptor raftoral__export_runs_response__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "hash_range",
+    350,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExportRunsResponse, hash_range),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__export_runs_response__field_indices_by_name[] = {
+  5,   /* field[5] = hash_range */
   2,   /* field[2] = is_cut */
   1,   /* field[1] = next_page_token */
   3,   /* field[3] = omitted */
   0,   /* field[0] = runs */
   4,   /* field[4] = swift_count */
 };
-static const ProtobufCIntRange raftoral__export_runs_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__export_runs_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 350, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__export_runs_response__descriptor =
 {
@@ -392,10 +406,10 @@ const ProtobufCMessageDescriptor raftoral__export_runs_response__descriptor =
   "Raftoral__ExportRunsResponse",
   "raftoral",
   sizeof(Raftoral__ExportRunsResponse),
-  5,
+  6,
   raftoral__export_runs_response__field_descriptors,
   raftoral__export_runs_response__field_indices_by_name,
-  1,  raftoral__export_runs_response__number_ranges,
+  2,  raftoral__export_runs_response__number_ranges,
   (ProtobufCMessageInit) raftoral__export_runs_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

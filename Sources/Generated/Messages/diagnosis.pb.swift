@@ -1975,8 +1975,10 @@ public struct RunWait: WireMessage {
     public var query: String
     /// At most one.
     public var stuckChildren: [StuckChild]
+    /// Only if the run has children in other groups.
+    public var runUUID: String
 
-    public init(runID: String = "", workflowID: String = "", reason: WaitReason = .unspecified, isStuck: Bool = false, summary: String = "", remedy: String = "", sinceMilliseconds: Int64 = 0, untilMilliseconds: Int64 = 0, attempt: Int32 = 0, activityID: String = "", taskQueue: String = "", query: String = "", stuckChildren: [StuckChild] = []) {
+    public init(runID: String = "", workflowID: String = "", reason: WaitReason = .unspecified, isStuck: Bool = false, summary: String = "", remedy: String = "", sinceMilliseconds: Int64 = 0, untilMilliseconds: Int64 = 0, attempt: Int32 = 0, activityID: String = "", taskQueue: String = "", query: String = "", stuckChildren: [StuckChild] = [], runUUID: String = "") {
         self.runID = runID
         self.workflowID = workflowID
         self.reason = reason
@@ -1990,6 +1992,7 @@ public struct RunWait: WireMessage {
         self.taskQueue = taskQueue
         self.query = query
         self.stuckChildren = stuckChildren
+        self.runUUID = runUUID
     }
 }
 
@@ -2020,11 +2023,13 @@ extension RunWait: ProtobufMessage {
             activityID: try FieldReader.text(raw.pointee.activity_id, "raftoral.RunWait.activity_id"),
             taskQueue: try FieldReader.text(raw.pointee.task_queue, "raftoral.RunWait.task_queue"),
             query: try FieldReader.text(raw.pointee.query, "raftoral.RunWait.query"),
-            stuckChildren: try FieldReader.list(raw.pointee.n_stuck_children, raw.pointee.stuck_children) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RunWait.stuck_children") })
+            stuckChildren: try FieldReader.list(raw.pointee.n_stuck_children, raw.pointee.stuck_children) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RunWait.stuck_children") },
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.RunWait.run_uuid"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.runUUID.isEmpty { writer.text(350, self.runUUID) }
         for element in self.stuckChildren.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(13, since: mark) } }
         if !self.query.isEmpty { writer.text(12, self.query) }
         if !self.taskQueue.isEmpty { writer.text(11, self.taskQueue) }

@@ -95,13 +95,16 @@ public struct ExportRunsResponse: WireMessage {
     public var omitted: [HeldRun]
     /// Running Swift workflows, which cannot leave.
     public var swiftCount: Int64
+    /// Only from a backup: the part of the namespace that this file has.
+    public var hashRange: HashRange
 
-    public init(runs: [TransferredRun] = [], nextPageToken: [UInt8] = [], isCut: Bool = false, omitted: [HeldRun] = [], swiftCount: Int64 = 0) {
+    public init(runs: [TransferredRun] = [], nextPageToken: [UInt8] = [], isCut: Bool = false, omitted: [HeldRun] = [], swiftCount: Int64 = 0, hashRange: HashRange = 0) {
         self.runs = runs
         self.nextPageToken = nextPageToken
         self.isCut = isCut
         self.omitted = omitted
         self.swiftCount = swiftCount
+        self.hashRange = hashRange
     }
 }
 
@@ -124,11 +127,13 @@ extension ExportRunsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token),
             isCut: raw.pointee.is_cut != 0,
             omitted: try FieldReader.list(raw.pointee.n_omitted, raw.pointee.omitted) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ExportRunsResponse.omitted") },
-            swiftCount: raw.pointee.swift_count)
+            swiftCount: raw.pointee.swift_count,
+            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.ExportRunsResponse.hash_range"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.hashRange.rawValue != 0 { writer.varint(350, UInt64(truncatingIfNeeded: self.hashRange.rawValue)) }
         if self.swiftCount != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.swiftCount)) }
         for element in self.omitted.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
         if self.isCut { writer.varint(3, self.isCut ? 1 : 0) }

@@ -1074,10 +1074,14 @@ struct  Raftoral__RunWait
    */
   size_t n_stuck_children;
   Raftoral__StuckChild **stuck_children;
+  /*
+   * only if the run has children in other groups
+   */
+  char *run_uuid;
 };
 #define RAFTORAL__RUN_WAIT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_wait__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__StuckChild

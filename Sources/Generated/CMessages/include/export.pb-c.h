@@ -85,10 +85,14 @@ struct  Raftoral__ExportRunsResponse
    * running Swift workflows, which cannot leave
    */
   int64_t swift_count;
+  /*
+   * only from a backup: the part of the namespace that this file has
+   */
+  uint64_t hash_range;
 };
 #define RAFTORAL__EXPORT_RUNS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__export_runs_response__descriptor) \
-    , 0,NULL, {0,NULL}, 0, 0,NULL, 0 }
+    , 0,NULL, {0,NULL}, 0, 0,NULL, 0, 0 }
 
 
 /*

@@ -7,6 +7,9 @@ public struct HashRange: NumericIdentifier {
 
     package init(first: UInt64, last: UInt64) { rawValue = (first >> 32) << 32 | ~last >> 32 }
 
+    /// Groups over which one namespace is spread.
+    package static let shardCountMax = 64
+
     @inlinable package static var whole: HashRange { HashRange(rawValue: 0) }
 
     @inlinable package var first: UInt64 { (rawValue >> 32) << 32 }

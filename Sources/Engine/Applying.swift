@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralModel
@@ -13,6 +14,15 @@ public protocol Component: AnyObject {
     func hasSameState(as other: any Component) -> Bool
     /// Computes the feature's derived figures again, and describes one that differs. It is nil if all agree.
     func inconsistency(in engine: ExecutionMachine) -> String?
+    /// Why the namespace cannot be halved now; nil if it can.
+    func obstacle(toHalving namespace: Namespace) -> String?
+    /// A halving has ended, and the namespace has its new range. Both sides hear of it, with the same state.
+    func didNarrow(_ namespace: Namespace, from former: HashRange, in engine: ExecutionMachine)
+}
+
+extension Component {
+    public func obstacle(toHalving _: Namespace) -> String? { nil }
+    public func didNarrow(_: Namespace, from _: HashRange, in _: ExecutionMachine) {}
 }
 
 // The two kinds of log entries, and which part of the engine applies each command.
@@ -38,7 +48,9 @@ extension ExecutionMachine {
             }
             if case .start(let start) = command, rules.recordsCallers { change.principal = start.principal }
             let run = enter(Target(command))
-            if run == nil, isFrozen(Target(command)) { throw .moved }
+            if run == nil, isFrozen(Target(command)) || scope.isSpread && isInOtherShard(Target(command)) {
+                throw .moved
+            }
             if run?.isHeld == true || scope.isClosed, let reason = obstacle(to: Target(command)) {
                 throw .unavailable(reason)
             }
@@ -162,6 +174,7 @@ extension ExecutionMachine {
         -> ExecutionResult
     {
         guard rules.admits(commandOfLevel: command.requiredLevel) else { throw .outdated }
+        if scope.isSpread, isForOtherShard(command) { throw .moved }
         return try command.apply(in: self, &change)
     }
 

@@ -32,6 +32,7 @@ public final class ExecutionMachine {
     package internal(set) var split: SplitRecord?
     /// The groups whose logs this one continues, the oldest first.
     var origins: [GroupOrigin] = []
+    var droppedRows = DroppedRows()
     /// The namespace of the entry that is being applied. Only the end of a Nexus operation reaches into another one.
     var scope: Namespace
     /// The index of the entry that a feature is applying.

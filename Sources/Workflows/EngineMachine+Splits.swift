@@ -16,7 +16,9 @@ extension EngineMachine {
 
     package var ownedNamespaces: [NamespacePlace] {
         guard !engine.awaitsCommit else { return [] }
-        return engine.namespaces.held.map { NamespacePlace(name: $0.name, number: $0.number, id: $0.record.id) }
+        return engine.namespaces.held.map {
+            NamespacePlace(name: $0.name, number: $0.number, id: $0.record.id, hashRange: $0.range)
+        }
     }
 
     package func obstacle(toMoving namespaces: [NamespacePlace]) -> String? {
@@ -29,7 +31,9 @@ extension EngineMachine {
             case .split(let plan, let founders, let places):
                 .split(plan: plan, founders: founders, namespaces: places.map(\.bareRecord))
             case .end(let plan, let isCommitted, let places):
-                .endSplit(plan: plan, isCommitted: isCommitted, namespaces: places.map(\.bareRecord))
+                .endSplit(
+                    plan: plan, isCommitted: isCommitted, namespaces: places.map(\.bareRecord),
+                    kept: places.compactMap(\.keptRecord))
             case .time: .advance(run: 0)
             }
         return ProposedCommand.payload(command, offers: [], in: "", by: [])
@@ -37,5 +41,11 @@ extension EngineMachine {
 }
 
 extension NamespacePlace {
-    fileprivate var bareRecord: NamespaceRecord { NamespaceRecord(number: number, name: name, id: id) }
+    fileprivate var keptRecord: NamespaceRecord? {
+        keptHashRange.isWhole ? nil : NamespaceRecord(number: number, name: name, id: id, hashRange: keptHashRange)
+    }
+
+    fileprivate var bareRecord: NamespaceRecord {
+        NamespaceRecord(number: number, name: name, id: id, hashRange: hashRange)
+    }
 }

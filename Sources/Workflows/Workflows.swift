@@ -42,6 +42,7 @@ package final class Workflows: GroupService {
         deadlines = RunDeadlines(group, machine, runs, dispatcher)
         zones = ZoneLoader(group, machine)
         jobs = [SettingsReconciler(group, machine), zones]
+        add(StrayDropper(group, machine))
         runs.loader.release = { [weak runtime = ownership.runtime] in runtime?.release($0) ?? true }
         machine.onFetch = { [weak loader = runs.loader, clock = node.clock] names, completion in
             loader?.fetch(names) { failure in

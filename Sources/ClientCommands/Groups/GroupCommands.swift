@@ -53,7 +53,8 @@ package struct GroupCommand: ParsableCommand {
 
     struct Split: ClientCommand {
         static let configuration = CommandConfiguration(
-            commandName: "split", abstract: "Move namespaces to a new group of spare nodes, while they run.",
+            commandName: "split",
+            abstract: "Move namespaces, or half of one, to a new group of spare nodes, while they run.",
             discussion: """
                 The new nodes first copy the whole group. Then calls for the namespaces pause for a moment. The cluster \
                 continues if this command ends. A committed split cannot be undone.
@@ -62,19 +63,27 @@ package struct GroupCommand: ParsableCommand {
         @Argument(help: "The group that has the namespaces now.") var group: UInt64
         @Option(name: .shortAndLong, help: "A namespace to move. Repeat the flag for several.") var namespace:
             [String] = []
-        @Option(help: .private, transform: refuseSpreading) var halve: String?
+        @Option(
+            help: ArgumentHelp(
+                "A namespace of which half of this group's workflows move. Repeat the flag for several.",
+                valueName: "namespace"))
+        var halve: [String] = []
         @OptionGroup var new: NewNodes
 
         func validate() throws {
-            if namespace.isEmpty { throw ValidationError("Name the namespaces to move with --namespace.") }
+            guard namespace.isEmpty == halve.isEmpty else { return }
+            throw ValidationError(
+                "Name either the namespaces to move with --namespace, or those to halve with --halve.")
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let plan = try await client.write(
                 SplitGroupRequest(
-                    groupID: GroupID(group), namespaces: namespace, nodeIDs: new.ids, requestID: UUID().uuidString))
+                    groupID: GroupID(group), namespaces: namespace + halve, nodeIDs: new.ids,
+                    requestID: UUID().uuidString, halves: !halve.isEmpty))
+            let names = namespace + halve.map { "half of \($0)" }
             let move =
-                "\(namespace.joined(separator: ", ")) from group \(group) to group \(plan.groupID) on \(plan.nodeIDs.named)"
+                "\(names.joined(separator: ", ")) from group \(group) to group \(plan.groupID) on \(plan.nodeIDs.named)"
             let (view, begun) = (
                 NewGroupView(plan.groupID, plan.nodeIDs),
                 "moving \(move). To stop: raftoral group abort \(plan.groupID)"

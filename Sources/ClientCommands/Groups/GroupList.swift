@@ -14,6 +14,13 @@ struct GroupList: ClientCommand {
             var phase, state, problem: String
             var nodeIDs: [UInt64]
             var namespaces: [String]
+            var shards: [Shard]
+        }
+
+        /// The hashes are hexadecimal texts, because many readers of JSON round large numbers.
+        struct Shard: Encodable {
+            var namespace, firstHash, lastHash: String
+            var fraction: Double
         }
 
         var groups: [Group]
@@ -39,11 +46,16 @@ struct GroupList: ClientCommand {
             storedBytes: group.storedByteCount,
             entriesPerSecond: group.entriesPerSecond, phase: "\(group.phase)", state: group.state,
             problem: group.problem,
-            nodeIDs: group.nodeIDs.map(\.rawValue), namespaces: group.namespaces.map(\.name).ordered())
+            nodeIDs: group.nodeIDs.map(\.rawValue), namespaces: group.namespaces.map(\.name).ordered(),
+            shards: group.namespaces.filter { !$0.hashRange.isWhole }.map {
+                View.Shard(
+                    namespace: $0.name, firstHash: String($0.hashRange.first, radix: 16),
+                    lastHash: String($0.hashRange.last, radix: 16), fraction: $0.hashRange.fraction)
+            })
     }
 
     private func row(_ group: GroupSummary) -> [String] {
-        let (names, shownCount) = (group.namespaces.map(\.name).ordered(), 8)
+        let (names, shownCount) = (group.namespaces.map(\.label).ordered(), 8)
         let more = names.count > shownCount ? " and \(names.count - shownCount) more" : ""
         let figures = [
             "\(group.leaderNodeID)", ByteSize.text(Int64(clamping: group.storedByteCount)), "\(group.entriesPerSecond)",
@@ -52,4 +64,8 @@ struct GroupList: ClientCommand {
         cells += group.leaderNodeID == .none ? ["-", "-", "-"] : figures
         return cells + [names.prefix(shownCount).joined(separator: ", ") + more]
     }
+}
+
+extension NamespacePlace {
+    fileprivate var label: String { hashRange.isWhole ? name : "\(name) (\(hashRange))" }
 }

@@ -36,7 +36,7 @@ struct GroupChanges {
         }
         let wish = Wish(
             requestID: request.requestID, nodeIDs: request.nodeIDs, source: request.groupID,
-            namespaces: request.namespaces)
+            namespaces: request.namespaces, halves: request.halves)
         found(call, wish) { SplitGroupResponse(groupID: $0.groupID, nodeIDs: $0.founders).encoded() }
     }
 
@@ -78,6 +78,7 @@ struct GroupChanges {
         /// Nil for an empty group.
         var source: GroupID?
         var namespaces: [String] = []
+        var halves = false
     }
 
     private func found(_ call: any ServiceCall, _ wish: Wish, response: @escaping (GroupRecord) -> [UInt8]) {
@@ -88,7 +89,7 @@ struct GroupChanges {
             if let known = state.record(ofRequest: requestID) { return call.respond(response(known)) }
             let founders = wish.nodeIDs.isEmpty ? pickFounders(live) : wish.nodeIDs
             if let obstacle = obstacle(to: wish, founders, live) { return refuse(obstacle) }
-            let question = DescribeGroupRequest(movingNamespaces: wish.namespaces)
+            let question = DescribeGroupRequest(movingNamespaces: wish.namespaces, halves: wish.halves)
             cluster.survey.call(question, in: wish.source ?? .firstWorkflows) { result in
                 switch result {
                 case .failure(let status) where status.code == .failedPrecondition: refuse(status.message)
@@ -112,10 +113,11 @@ struct GroupChanges {
                     firstMilliseconds: asked.milliseconds))
         }
         let names = Set(wish.namespaces.map { UTF8Key($0) })
+        let places = asked.summary.namespaces.filter { names.contains(UTF8Key($0.name)) }
         return .planSplit(
             MembershipCommand.PlanSplit(
                 requestID: requestID, sourceGroupID: source, founders: founders,
-                namespaces: asked.summary.namespaces.filter { names.contains(UTF8Key($0.name)) }))
+                namespaces: wish.halves ? places.compactMap(\.halved) : places))
     }
 
     private func problem(with wish: Wish) -> String? {

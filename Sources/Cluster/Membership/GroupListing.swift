@@ -50,7 +50,14 @@ final class GroupListing {
                     "group \(group.id) has no namespace '\(missing.prefix(256))': 'raftoral group list' shows where each is"
                 )
             }
-            if let obstacle = group.raft.machine.obstacle(toMoving: moving) {
+            if request.halves, let small = moving.first(where: { $0.halved == nil }) {
+                return call.fail(
+                    .failedPrecondition,
+                    "group \(group.id) has the smallest possible range of '\(small.name)': halve it in another group")
+            }
+            if let obstacle = group.raft.machine.obstacle(
+                toMoving: request.halves ? moving.compactMap(\.halved) : moving)
+            {
                 return call.fail(.failedPrecondition, obstacle)
             }
             call.respond(description)

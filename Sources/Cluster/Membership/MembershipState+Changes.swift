@@ -28,7 +28,9 @@ extension MembershipState {
 
     mutating func plan(_ plan: MembershipCommand.PlanSplit) -> MembershipResult {
         if let known = record(ofRequest: plan.requestID) { return .group(known.groupID) }
-        if let obstacle = obstacle(toSplitting: plan.sourceGroupID) ?? obstacle(toFounding: plan.founders) {
+        if let obstacle = obstacle(toSplitting: plan.sourceGroupID) ?? obstacle(toFounding: plan.founders)
+            ?? obstacle(toHalving: plan.namespaces)
+        {
             return .refused(obstacle)
         }
         let record = GroupRecord(
@@ -56,6 +58,19 @@ extension MembershipState {
         guard let open = plan(from: source) else { return obstacle(toUsing: source) }
         let remedy = open.phase == .planned ? ", or run 'raftoral group abort \(open.groupID)'" : ""
         return "the split of group \(source) into group \(open.groupID) has not ended: wait for it\(remedy)"
+    }
+
+    /// Open plans count too, because several groups may halve one namespace at a time.
+    private func obstacle(toHalving places: [NamespacePlace]) -> String? {
+        var shards: [UInt32: Set<UInt64>] = [:]
+        for place in claims.flatMap(\.namespaces) + groups.filter({ $0.phase == .planned }).flatMap(\.namespaces) {
+            shards[place.number, default: [0]].insert(place.hashRange.first)
+        }
+        return places.first { !$0.keptHashRange.isWhole && shards[$0.number]?.count ?? 1 >= HashRange.shardCountMax }
+            .map {
+                "the namespace '\($0.name)' has \(HashRange.shardCountMax) shards, which is all that it may have: "
+                    + "put further workflows into another namespace"
+            }
     }
 
     private func obstacle(toFounding founders: [NodeID]) -> String? {

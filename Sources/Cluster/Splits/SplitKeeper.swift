@@ -115,12 +115,12 @@ final class SplitKeeper {
         node.log(.warning, "aborting a split", ["new": "\(plan.groupID)", "reason": "\(reason)"])
     }
 
-    /// Group 1 gets the calls that no group claims. It publishes only a name that is claimed under an older number.
+    /// Group 1 gets the calls that no group claims. It publishes only its shards, and a name that is claimed under an older number.
     private func publish() {
         var owned = group.machine.ownedNamespaces
         if group.id == .firstWorkflows {
             let claimed = Set(state.claims.filter { $0.groupID != group.id }.flatMap { $0.namespaces.map(\.name) })
-            owned.removeAll { !claimed.contains($0.name) }
+            owned.removeAll { $0.hashRange.isWhole && !claimed.contains($0.name) }
         }
         let known = state.claims(of: group.id)
         guard owned != known?.namespaces ?? [], group.appliedIndex >= known?.appliedIndex ?? 0 else { return }

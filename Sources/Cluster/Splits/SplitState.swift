@@ -23,6 +23,15 @@ package struct SplitState: Equatable, Sendable {
     }
 }
 
+extension NamespacePlace {
+    /// The place as the plan of a halving has it. Nil if its range is too small.
+    var halved: NamespacePlace? {
+        hashRange.halves.map {
+            NamespacePlace(name: name, number: number, id: id, hashRange: $0.upper, keptHashRange: $0.lower)
+        }
+    }
+}
+
 /// The entries that the cluster proposes to a group of workflows. Each may be applied late, and more than once.
 package enum SplitEntry {
     /// Freezes the namespaces. It has no effect during another split, or unless the plan is newer than the last one. If the

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 
 // A caller that has lost its answer repeats the command. That must not undo what another operator has done since.

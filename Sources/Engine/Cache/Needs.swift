@@ -20,8 +20,8 @@ enum Target {
     case none
     /// Named by the cluster itself, in whichever namespace.
     case own(LogIndex)
-    /// Named by a worker's token.
-    case task(LogIndex)
+    /// Named by a worker's token. The hash is 0 if the token has none.
+    case task(LogIndex, hash: UInt64 = 0)
     case workflow(id: String, runID: String)
     case standalone(RunKind, id: String, runID: String)
     /// Named by a callback token, in whichever namespace.
@@ -40,7 +40,7 @@ enum Target {
 
     init(_ activity: ActivityTarget) {
         self =
-            activity.token.map { .task($0.run) }
+            activity.token.map { .task($0.run, hash: $0.workflowHash) }
             ?? Self(activity.activityID, of: .init(workflowID: activity.workflowID, runID: activity.runID))
     }
 
@@ -66,7 +66,7 @@ enum Target {
     func name(in namespace: Namespace.Number) -> RunName? {
         switch self {
         case .none: nil
-        case .own(let index), .task(let index): .index(index)
+        case .own(let index), .task(let index, _): .index(index)
         case .caller(let name): name
         case .workflow(let id, let runID): RunName(workflowID: id, runID: runID, in: namespace)
         case .standalone(let kind, let id, let runID):
@@ -88,11 +88,10 @@ extension ExecutionMachine {
         of command: ExecutionCommand, in name: String, at milliseconds: Int64, _ needs: inout Needs
     ) {
         guard rules.readsStore, !cache.isComplete,
-            let namespace = namespaces[name] ?? (name.isEmpty && !command.needsNamespace ? namespaces.standard : nil),
-            let target = command.runTarget.name(in: namespace.number)
+            let namespace = namespaces[name] ?? (name.isEmpty && !command.needsNamespace ? namespaces.standard : nil)
         else { return }
         let time = max(milliseconds, newestMilliseconds)
-        let run = need(target, at: time, &needs)
+        let run = command.runTarget.name(in: namespace.number).flatMap { need($0, at: time, &needs) }
         if let run { _ = affordable(command.receivers(from: run), beside: run) { need($0, at: time, &needs) } }
         command.collectNeeds(in: namespace, of: self, at: time, &needs)
     }

@@ -38,7 +38,8 @@ extension ExecutionMachine {
     package var unstored: (count: Int, byteCount: Int, cacheByteCountMax: Int) {
         let isOverfull = cache.changedCount > 1 && cache.byteCount > limits.cacheByteCountMax
         return (
-            cache.changedCount, isOverfull ? cache.pinnedByteCount : cache.changedByteCount, limits.cacheByteCountMax
+            cache.changedCount + droppedRows.runs.count, isOverfull ? cache.pinnedByteCount : cache.changedByteCount,
+            limits.cacheByteCountMax
         )
     }
 

@@ -239,6 +239,15 @@ package struct VersionPart: RunPart {
         if run.state.versioningBox != nil { recount(in: engine, &change) }
     }
 
+    /// The run continues in another group, so no version has drained.
+    func didDrop(in engine: ExecutionMachine) {
+        guard let namespace = run.namespace, let deployments = namespace.deployments else { return }
+        for use in storedVersionUses where deployments.runCounts[use] != nil {
+            deployments.runCounts.add(-1, to: use)
+            engine.deploymentChanges.counts[namespace.number, default: []].insert(use)
+        }
+    }
+
     /// An import replaces the state of the run. The next count has to find what the last one has added.
     func passCounts(to next: inout ExecutionState) {
         guard let current else { return }

@@ -79,6 +79,7 @@ extension ExecutionCommand {
         case .holdRun(let command): type(of: command).requiredLevel
         case .releaseRun(let command): type(of: command).requiredLevel
         case .discardRun(let command): type(of: command).requiredLevel
+        case .dropStrays(let command): type(of: command).requiredLevel
         case .split(let command): type(of: command).requiredLevel
         case .endSplit(let command): type(of: command).requiredLevel
         }
@@ -157,6 +158,7 @@ extension ExecutionCommand {
         case .holdRun(let command): command.runTarget
         case .releaseRun(let command): command.runTarget
         case .discardRun(let command): command.runTarget
+        case .dropStrays(let command): command.runTarget
         case .split(let command): command.runTarget
         case .endSplit(let command): command.runTarget
         }
@@ -235,6 +237,7 @@ extension ExecutionCommand {
         case .holdRun(let command): command.needsNamespace
         case .releaseRun(let command): command.needsNamespace
         case .discardRun(let command): command.needsNamespace
+        case .dropStrays(let command): command.needsNamespace
         case .split(let command): command.needsNamespace
         case .endSplit(let command): command.needsNamespace
         }
@@ -313,6 +316,7 @@ extension ExecutionCommand {
         case .holdRun(let command): command.receivers(from: run)
         case .releaseRun(let command): command.receivers(from: run)
         case .discardRun(let command): command.receivers(from: run)
+        case .dropStrays(let command): command.receivers(from: run)
         case .split(let command): command.receivers(from: run)
         case .endSplit(let command): command.receivers(from: run)
         }
@@ -391,6 +395,7 @@ extension ExecutionCommand {
         case .holdRun(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .releaseRun(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .discardRun(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .dropStrays(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .split(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .endSplit(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
@@ -469,6 +474,7 @@ extension ExecutionCommand {
         case .holdRun(let command): command.expectedTasks
         case .releaseRun(let command): command.expectedTasks
         case .discardRun(let command): command.expectedTasks
+        case .dropStrays(let command): command.expectedTasks
         case .split(let command): command.expectedTasks
         case .endSplit(let command): command.expectedTasks
         }
@@ -547,6 +553,7 @@ extension ExecutionCommand {
         case .holdRun(let command): command.isStoredAtOnce
         case .releaseRun(let command): command.isStoredAtOnce
         case .discardRun(let command): command.isStoredAtOnce
+        case .dropStrays(let command): command.isStoredAtOnce
         case .split(let command): command.isStoredAtOnce
         case .endSplit(let command): command.isStoredAtOnce
         }
@@ -625,6 +632,7 @@ extension ExecutionCommand {
         case .holdRun(let command): command.freesSpace
         case .releaseRun(let command): command.freesSpace
         case .discardRun(let command): command.freesSpace
+        case .dropStrays(let command): command.freesSpace
         case .split(let command): command.freesSpace
         case .endSplit(let command): command.freesSpace
         }
@@ -703,6 +711,7 @@ extension ExecutionCommand {
         case .holdRun(let command): try command.apply(in: engine, &change)
         case .releaseRun(let command): try command.apply(in: engine, &change)
         case .discardRun(let command): try command.apply(in: engine, &change)
+        case .dropStrays(let command): try command.apply(in: engine, &change)
         case .split(let command): try command.apply(in: engine, &change)
         case .endSplit(let command): try command.apply(in: engine, &change)
         }
@@ -923,10 +932,13 @@ extension ExecutionCommand {
     @inlinable package static func discardRun(execution: Temporal.WorkflowExecution, importID: String = "") -> Self {
         .discardRun(.init(execution: execution, importID: importID))
     }
+    @inlinable package static func dropStrays(number: UInt32 = 0, hashRange: HashRange = 0, countedRuns: [LogIndex] = [], otherRuns: [LogIndex] = [], isLast: Bool = false) -> Self {
+        .dropStrays(.init(number: number, hashRange: hashRange, countedRuns: countedRuns, otherRuns: otherRuns, isLast: isLast))
+    }
     @inlinable package static func split(plan: GroupID = 0, founders: [NodeID] = [], namespaces: [NamespaceRecord] = []) -> Self {
         .split(.init(plan: plan, founders: founders, namespaces: namespaces))
     }
-    @inlinable package static func endSplit(plan: GroupID = 0, isCommitted: Bool = false, namespaces: [NamespaceRecord] = []) -> Self {
-        .endSplit(.init(plan: plan, isCommitted: isCommitted, namespaces: namespaces))
+    @inlinable package static func endSplit(plan: GroupID = 0, isCommitted: Bool = false, namespaces: [NamespaceRecord] = [], kept: [NamespaceRecord] = []) -> Self {
+        .endSplit(.init(plan: plan, isCommitted: isCommitted, namespaces: namespaces, kept: kept))
     }
 }

@@ -340,6 +340,11 @@ extension ExecutionMachine {
 
     @inline(__always)
     private func keeps(_ run: Execution, in namespace: Namespace, at milliseconds: Int64) -> Bool {
+        if namespace.isSpread, !injectedBugs.findsStrays,
+            !namespace.owns(run.namespace == nil ? namespace.hash(of: run.request.workflowID) : run.workflowHash)
+        {
+            return false
+        }
         if run.isRunning { return true }
         let isRetained = !run.state.isDeleted && run.state.closedMilliseconds >= namespace.expiry(at: milliseconds)
         return isRetained || run.state.hasWorkAfterEnd

@@ -91,6 +91,10 @@ extension SlotPart {
         (run.isRunning || run.state.borrowedIndex > 0) && run.state.lentIndex == 0 ? run.state.slot : nil
     }
 
+    func didDrop(in _: ExecutionMachine) {
+        for (slot, isOfRuns) in counted { run.namespace?.slotCounts.add(-1, to: slot, isOfRuns: isOfRuns) }
+    }
+
     // MARK: - Activities
 
     /// Nil: the attempt is not counted.

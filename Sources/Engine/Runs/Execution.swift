@@ -20,6 +20,8 @@ public final class Execution {
     var successor: Successor?
     /// The engine's totals count the run as ended.
     var isCountedAsClosed = false
+    /// The run is a stray that the engine's totals no longer count.
+    var isDropped = false
     /// The deadline that the engine's heap has for this run.
     var knownDeadline: Int64?
     /// The number of events that the store has, or has been given.

@@ -9,8 +9,8 @@ extension ExecutionMachine {
         guard cache.isComplete else { return nil }
         for namespace in namespaces.held {
             var (running, slots, versions) = (0, SlotCounts(), [VersionUse: Int]())
-            for run in cache.unorderedRuns where run.namespace === namespace && (run.isRunning || run.state.keepsSlots)
-            {
+            for run in cache.unorderedRuns where run.namespace === namespace && run.isInSums {
+                if run.isStray, !namespace.hasStrays { return "run \(run.id) is outside the range of its shard" }
                 if run.isRunning { running += 1 }
                 for (slot, isOfRuns) in run.slot.counted { slots.add(1, to: slot, isOfRuns: isOfRuns) }
                 for use in run.version.storedVersionUses { versions.add(1, to: use) }

@@ -25,6 +25,8 @@ protocol RunPart {
     func didChange(in engine: ExecutionMachine, _ change: inout Change)
     /// The history has its last event.
     func didClose(_ change: borrowing Change)
+    /// Takes a stray that `isInSums` out of the engine's totals. Its state stays as it is.
+    func didDrop(in engine: ExecutionMachine)
 }
 
 extension RunPart {
@@ -38,6 +40,7 @@ extension RunPart {
     func didFetch() {}
     func didChange(in _: ExecutionMachine, _: inout Change) {}
     func didClose(_: borrowing Change) {}
+    func didDrop(in _: ExecutionMachine) {}
 }
 
 /// Visits each part of a run. A closure cannot be generic, and would need existentials.
@@ -124,6 +127,12 @@ enum Parts {
         let engine: ExecutionMachine
 
         func visit(_ part: some RunPart, _ change: inout Change) { part.didChange(in: engine, &change) }
+    }
+
+    struct Drop: PartVisitor {
+        let engine: ExecutionMachine
+
+        func visit(_ part: some RunPart, _: inout Void) { part.didDrop(in: engine) }
     }
 
     struct Close: PartVisitor {

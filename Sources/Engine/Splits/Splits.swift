@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralEngineMessages
 
-// A split moves whole namespaces to a new group, which begins with a copy of this state. docs/internals/architecture.md has the steps.
+// A split moves shards, or their upper halves, to a new group, which begins with a copy of this state. docs/internals/architecture.md has the steps.
 extension ExecutionCommand.Split: GroupCommand {
     static var requiredLevel: UInt32 { Version.correctionsLevel }
     var isStoredAtOnce: Bool { true }
@@ -15,7 +15,8 @@ extension ExecutionCommand.Split: GroupCommand {
         }
         engine.split = SplitRecord(
             plan: plan, phase: .frozen, source: GroupOrigin(groupID: engine.group, splitIndex: change.index),
-            founders: founders, namespaces: namespaces.map(\.number))
+            founders: founders, namespaces: namespaces.map(\.number),
+            halved: namespaces.filter { engine.namespaces[held: $0.number]?.range != $0.hashRange }.map(\.number))
         engine.splits.freeze()
         change.effects.append(.ownershipChanged)
         return .done
@@ -34,17 +35,16 @@ extension ExecutionCommand.EndSplit: GroupCommand {
             if open.plan == engine.group {
                 if isCommitted { engine.splits.takeOver(open, &change) }
             } else if isCommitted || engine.injectedBugs.dropsWithoutCommit {
-                engine.splits.giveUp(
-                    open.namespaces.compactMap { engine.namespaces[held: $0]?.record }, to: plan, &change)
+                engine.splits.handOver(open, to: plan, &change)
             } else {
                 engine.splits.thaw()
             }
         } else {
             // The plan never froze here: it was aborted before, or this state is of a recovered replica that has missed it.
             guard engine.splits.takes(plan: plan) else { throw .outdated }
-            if isCommitted { engine.splits.giveUp(namespaces, to: plan, &change) }
+            if isCommitted { engine.splits.catchUp(with: self, &change) }
         }
-        (record.phase, record.namespaces) = (isCommitted ? .committed : .aborted, [])
+        (record.phase, record.namespaces, record.halved) = (isCommitted ? .committed : .aborted, [], [])
         engine.split = record
         for case let jobs as any JobKeeper in engine.components { jobs.dropJobs(outside: engine.namespaces) }
         change.effects.append(.ownershipChanged)
@@ -59,15 +59,13 @@ extension ExecutionMachine {
     /// For work that has found its namespace owned, and has waited since. If it was deleted instead, a repeated call hears that.
     package func mayHaveMoved(_ number: Namespace.Number) -> Bool { namespaces[number: number] == nil && split != nil }
 
-    /// Why these namespaces cannot move to a new group; nil if they can.
+    /// Why the ranges of these records cannot move to a new group; nil if they can.
     package func obstacle(toMoving records: [NamespaceRecord]) -> String? {
         guard rules.admits(commandOfLevel: ExecutionCommand.Split.requiredLevel), formerRuns == nil else {
             return "group \(group) has not finished its upgrade: try again in a moment"
         }
         guard !records.isEmpty else { return "the split names no namespace: name one with --namespace" }
-        return records.first { namespaces[held: $0.number]?.name.isExactly($0.name) != true }.map {
-            "group \(group) does not have the namespace '\($0.name)': 'raftoral group list' shows where it is"
-        }
+        return records.lazy.compactMap(splits.obstacle).first
     }
 
     /// The id of the run that this entry has begun. It names the group that had the log at that time, so a move does not change it.
@@ -90,6 +88,24 @@ struct Splits {
             && (plan > engine.split?.plan ?? group || engine.injectedBugs.ignoresPlanIDs)
     }
 
+    fileprivate func obstacle(toMoving record: NamespaceRecord) -> String? {
+        guard let namespace = namespaces[held: record.number], namespace.name.isExactly(record.name) else {
+            return
+                "group \(group) does not have the namespace '\(record.name)': 'raftoral group list' shows where it is"
+        }
+        guard !namespace.hasStrays else {
+            return "group \(group) is still deleting the other half of '\(record.name)': try again when it has finished"
+        }
+        guard record.hashRange != namespace.range else { return nil }
+        guard record.hashRange == namespace.range.halves?.upper else {
+            return "the range that group \(group) has of '\(record.name)' has changed: try again"
+        }
+        guard namespace.record.journal?.isUnfinished != true else {
+            return "the namespace '\(record.name)' has an unfinished import: finish or undo it before you halve it"
+        }
+        return engine.components.lazy.compactMap { $0.obstacle(toHalving: namespace) }.first
+    }
+
     /// What is frozen follows from the record of the split and from the group, because both sides load the same store.
     func freeze() {
         guard let split = engine.split else { return }
@@ -108,10 +124,40 @@ struct Splits {
         if !engine.cache.isComplete { engine.noteUncached(.init(milliseconds: 0, run: 0)) }
     }
 
-    fileprivate func giveUp(_ moved: [NamespaceRecord], to plan: GroupID, _ change: inout Change) {
+    fileprivate func handOver(_ split: SplitRecord, to plan: GroupID, _ change: inout Change) {
+        let moved = split.namespaces.filter { !split.halved.contains($0) }
+        giveUp(moved.compactMap { namespaces[held: $0]?.record }, to: plan, &change)
+        guard !split.halved.isEmpty else { return engine.owners.dropFrozen() }
+        thaw()
+        if !engine.injectedBugs.keepsWholeRange { halve(split, &change) }
+    }
+
+    private func halve(_ split: SplitRecord, _ change: inout Change) {
+        for namespace in split.halved.compactMap({ namespaces[number: $0] }) {
+            guard let (lower, upper) = namespace.range.halves else { invariantBroken("a frozen range does not change") }
+            engine.strays.narrow(namespace, to: split.plan == group ? upper : lower, &change)
+        }
+    }
+
+    /// Follows a committed split that a recovery has lost.
+    fileprivate func catchUp(with end: ExecutionCommand.EndSplit, _ change: inout Change) {
+        let halved = Set(end.kept.map(\.number))
+        for record in end.kept.ordered(by: { $0.number < $1.number }) {
+            if let namespace = namespaces[number: record.number] {
+                guard namespace.range.last > record.hashRange.last else { continue }
+                engine.strays.narrow(namespace, to: record.hashRange, &change)
+            } else {
+                // Its creation is lost too. A repetition of that would bring back the upper half.
+                if let older = namespaces[record.name], older.number < record.number { engine.drop([older], &change) }
+                namespaces.adopt(record)
+            }
+        }
+        giveUp(end.namespaces.filter { !halved.contains($0.number) }, to: end.plan, &change)
+    }
+
+    private func giveUp(_ moved: [NamespaceRecord], to plan: GroupID, _ change: inout Change) {
         // After a recovery the name or the number may be that of a namespace which the lost entries had deleted.
         engine.drop(moved.compactMap { namespaces[held: $0.number] ?? namespaces[$0.name] }, &change)
-        engine.owners.dropFrozen()
         for record in moved {
             namespaces.highestNumber = max(namespaces.highestNumber, record.number)
             if group == .firstWorkflows { namespaces.stubs.put(record.stub(in: plan)) }
@@ -125,6 +171,7 @@ struct Splits {
         engine.variables.removeAll()
         if let source = split.source { engine.origins.append(source) }
         thaw()
+        halve(split, &change)
     }
 }
 

@@ -18,6 +18,10 @@ extension SwiftPart {
         return RunOwner(node: function.owner, incarnation: function.ownerIncarnation)
     }
 
+    func didDrop(in engine: ExecutionMachine) {
+        if let owner = activeOwner { engine.owners.remove(run.id.index, of: owner) }
+    }
+
     /// An event that has come since the owner saw the function wait makes this void.
     func park(at eventCount: Int64) -> ExecutionResult {
         if eventCount == run.history.count { run.state.function?.parkedEventCount = eventCount }
@@ -105,7 +109,7 @@ extension ExecutionMachine {
         owners.runs(of: node, limit: limit, where: isAsked).map(runID(at:))
     }
 
-    /// The run has gone with its namespace, or is frozen.
+    /// The run has gone with its namespace, is a stray, or is frozen.
     package func dropOwner(of id: RunID, _ node: NodeID) {
         owners.remove(id.index, of: node)
         guard let run = cache[id.index], isFrozen(run), let owner = run.swift.activeOwner else { return }

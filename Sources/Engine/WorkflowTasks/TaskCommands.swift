@@ -31,7 +31,7 @@ extension ExecutionCommand.ReclaimTask: AnyLevelCommand {
 }
 
 extension ExecutionCommand.CompleteWorkflowTask: AnyLevelCommand {
-    var runTarget: Target { .task(token.run) }
+    var runTarget: Target { .task(token.run, hash: token.workflowHash) }
     var expectedTasks: ExpectedTasks { .activities(of: token.run, commands: request.commands) }
 
     func receivers(from run: Execution) -> [RunName] {
@@ -61,7 +61,7 @@ extension ExecutionCommand.CompleteWorkflowTask: AnyLevelCommand {
 }
 
 extension ExecutionCommand.FailWorkflowTask: AnyLevelCommand {
-    var runTarget: Target { .task(token.run) }
+    var runTarget: Target { .task(token.run, hash: token.workflowHash) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.update(engine.task(token.run), &change) { run, change throws(ExecutionRejection) in

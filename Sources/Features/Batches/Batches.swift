@@ -140,6 +140,12 @@ package final class Batches: Feature, JobKeeper {
         }
     }
 
+    package func obstacle(toHalving namespace: Namespace) -> String? {
+        guard running.contains(where: { $0.namespace == namespace.number }) else { return nil }
+        return
+            "a batch job runs in the namespace '\(namespace.name)': wait for its end, or stop it, before you halve it"
+    }
+
     package func dropJobs(outside namespaces: Namespaces) {
         func hasLeft(_ job: BatchJob) -> Bool { namespaces[held: job.namespace] == nil }
         changed.formUnion((running + ended).filter(hasLeft).map(\.number))

@@ -135,7 +135,7 @@ extension ClusterSurvey.Result {
     private var splitAdvice: [String] {
         highest(\.storeBytes).filter { $0.value >= ClusterSurvey.unsplitByteCountMax }.map {
             "Group \($0.group) stores \($0.value >> 30) GiB, so replacing a node or restoring takes long. "
-                + "Move namespaces to new nodes with 'raftoral group split \($0.group)', or shorten their retention."
+                + "Move or halve namespaces with 'raftoral group split \($0.group)', or shorten their retention."
         }
     }
 }

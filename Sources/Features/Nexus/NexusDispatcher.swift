@@ -197,8 +197,9 @@ final class NexusDispatcher: EffectJob {
         if lane.routeCounts.isEmpty, !lane.hasUnread { lanes[lane.key] = nil }
         guard lane.hasUnread, lane.openCount <= Self.openCountMax / 2 else { return }
         (lane.isReading, lane.hasUnread) = (true, false)
+        let owned = OwnedRows(engine.namespaces[number: lane.key.namespace])
         group.readStore(after: engine.changedIndex, until: nil) { [key = lane.key] database throws(StorageError) in
-            try NexusRow.read(key, count: Self.openCountMax, in: database)
+            try NexusRow.read(key, owned, count: Self.openCountMax, in: database)
         } completion: { [weak self] (result: Result<[NexusRow], StorageError>) in
             guard let self, lanes[lane.key] === lane else { return }
             switch result {

@@ -54,10 +54,15 @@ struct NexusRow: RunIndex, Sendable {
     }
 
     /// Returns the oldest attempts of the lane.
-    static func read(_ lane: Lane, count: Int, in database: StateDatabase) throws(StorageError) -> [Self] {
+    static func read(_ lane: Lane, _ owned: OwnedRows, count: Int, in database: StateDatabase) throws(StorageError)
+        -> [Self]
+    {
         try database.all(
-            "SELECT due_ms, run, event, coalesce(poll, '') FROM run_tasks WHERE \(condition) = ? ORDER BY due_ms, run, event LIMIT ?",
-            lane.values + [.int(count)]
+            """
+            SELECT due_ms, run, event, coalesce(poll, '') FROM run_tasks WHERE \(condition) = ? AND \(OwnedRows.ofTask)
+            ORDER BY due_ms, run, event LIMIT ?
+            """,
+            lane.values + owned.taskValues + [.int(count)]
         ) { row in
             let position = TaskPosition(
                 dueMilliseconds: row.integer(0), run: LogIndex(row.number(1)), scheduledEventID: row.integer(2))

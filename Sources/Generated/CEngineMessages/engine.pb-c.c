@@ -502,6 +502,51 @@ void   raftoral__engine__end_split__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__end_split__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__drop_strays__init
+                     (Raftoral__Engine__DropStrays         *message)
+{
+  static const Raftoral__Engine__DropStrays init_value = RAFTORAL__ENGINE__DROP_STRAYS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__drop_strays__get_packed_size
+                     (const Raftoral__Engine__DropStrays *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__drop_strays__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__drop_strays__pack
+                     (const Raftoral__Engine__DropStrays *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__drop_strays__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__drop_strays__pack_to_buffer
+                     (const Raftoral__Engine__DropStrays *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__drop_strays__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__DropStrays *
+       raftoral__engine__drop_strays__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__DropStrays *)
+     protobuf_c_message_unpack (&raftoral__engine__drop_strays__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__drop_strays__free_unpacked
+                     (Raftoral__Engine__DropStrays *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__drop_strays__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__split_record__init
                      (Raftoral__Engine__SplitRecord         *message)
 {
@@ -4099,7 +4144,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[74] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[75] =
 {
   {
     "start",
@@ -4989,6 +5034,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "drop_strays",
+    300,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, drop_strays),
+    &raftoral__engine__drop_strays__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -5015,6 +5072,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   59,   /* field[59] = delete_standalone_operation */
   44,   /* field[44] = deployment */
   68,   /* field[68] = discard_run */
+  74,   /* field[74] = drop_strays */
   10,   /* field[10] = end_activity */
   42,   /* field[42] = end_batch */
   39,   /* field[39] = end_count */
@@ -5066,7 +5124,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[14 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[15 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -5082,7 +5140,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 200, 70 },
   { 210, 71 },
   { 220, 73 },
-  { 0, 74 }
+  { 300, 74 },
+  { 0, 75 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -5092,10 +5151,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  74,
+  75,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  14,  raftoral__engine__execution_command__number_ranges,
+  15,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -5914,7 +5973,7 @@ const ProtobufCMessageDescriptor raftoral__engine__split_group__descriptor =
   (ProtobufCMessageInit) raftoral__engine__split_group__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__end_split__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__end_split__field_descriptors[4] =
 {
   {
     "plan",
@@ -5952,16 +6011,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__end_split__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "kept",
+    300,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__EndSplit, n_kept),
+    offsetof(Raftoral__Engine__EndSplit, kept),
+    &raftoral__engine__namespace_record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__end_split__field_indices_by_name[] = {
   1,   /* field[1] = is_committed */
+  3,   /* field[3] = kept */
   2,   /* field[2] = namespaces */
   0,   /* field[0] = plan */
 };
-static const ProtobufCIntRange raftoral__engine__end_split__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__end_split__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 300, 3 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__end_split__descriptor =
 {
@@ -5971,14 +6044,104 @@ const ProtobufCMessageDescriptor raftoral__engine__end_split__descriptor =
   "Raftoral__Engine__EndSplit",
   "raftoral.engine",
   sizeof(Raftoral__Engine__EndSplit),
-  3,
+  4,
   raftoral__engine__end_split__field_descriptors,
   raftoral__engine__end_split__field_indices_by_name,
-  1,  raftoral__engine__end_split__number_ranges,
+  2,  raftoral__engine__end_split__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__end_split__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__split_record__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__drop_strays__field_descriptors[5] =
+{
+  {
+    "number",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DropStrays, number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "hash_range",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DropStrays, hash_range),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "counted_runs",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__Engine__DropStrays, n_counted_runs),
+    offsetof(Raftoral__Engine__DropStrays, counted_runs),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "other_runs",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__Engine__DropStrays, n_other_runs),
+    offsetof(Raftoral__Engine__DropStrays, other_runs),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_last",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DropStrays, is_last),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__drop_strays__field_indices_by_name[] = {
+  2,   /* field[2] = counted_runs */
+  1,   /* field[1] = hash_range */
+  4,   /* field[4] = is_last */
+  0,   /* field[0] = number */
+  3,   /* field[3] = other_runs */
+};
+static const ProtobufCIntRange raftoral__engine__drop_strays__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__drop_strays__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.DropStrays",
+  "DropStrays",
+  "Raftoral__Engine__DropStrays",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__DropStrays),
+  5,
+  raftoral__engine__drop_strays__field_descriptors,
+  raftoral__engine__drop_strays__field_indices_by_name,
+  1,  raftoral__engine__drop_strays__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__drop_strays__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__split_record__field_descriptors[6] =
 {
   {
     "plan",
@@ -6040,18 +6203,32 @@ static const ProtobufCFieldDescriptor raftoral__engine__split_record__field_desc
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "halved",
+    300,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT32,
+    offsetof(Raftoral__Engine__SplitRecord, n_halved),
+    offsetof(Raftoral__Engine__SplitRecord, halved),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__split_record__field_indices_by_name[] = {
   3,   /* field[3] = founders */
+  5,   /* field[5] = halved */
   4,   /* field[4] = namespaces */
   1,   /* field[1] = phase */
   0,   /* field[0] = plan */
   2,   /* field[2] = source */
 };
-static const ProtobufCIntRange raftoral__engine__split_record__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__split_record__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 300, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__split_record__descriptor =
 {
@@ -6061,10 +6238,10 @@ const ProtobufCMessageDescriptor raftoral__engine__split_record__descriptor =
   "Raftoral__Engine__SplitRecord",
   "raftoral.engine",
   sizeof(Raftoral__Engine__SplitRecord),
-  5,
+  6,
   raftoral__engine__split_record__field_descriptors,
   raftoral__engine__split_record__field_indices_by_name,
-  1,  raftoral__engine__split_record__number_ranges,
+  2,  raftoral__engine__split_record__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__split_record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -682,7 +682,7 @@ void   raftoral__describe_group_response__free_unpacked
   assert(message->base.descriptor == &raftoral__describe_group_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__namespace_place__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__namespace_place__field_descriptors[5] =
 {
   {
     "name",
@@ -732,17 +732,31 @@ static const ProtobufCFieldDescriptor raftoral__namespace_place__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "kept_hash_range",
+    300,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespacePlace, kept_hash_range),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__namespace_place__field_indices_by_name[] = {
   3,   /* field[3] = hash_range */
   2,   /* field[2] = id */
+  4,   /* field[4] = kept_hash_range */
   0,   /* field[0] = name */
   1,   /* field[1] = number */
 };
-static const ProtobufCIntRange raftoral__namespace_place__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__namespace_place__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 300, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__namespace_place__descriptor =
 {
@@ -752,10 +766,10 @@ const ProtobufCMessageDescriptor raftoral__namespace_place__descriptor =
   "Raftoral__NamespacePlace",
   "raftoral",
   sizeof(Raftoral__NamespacePlace),
-  4,
+  5,
   raftoral__namespace_place__field_descriptors,
   raftoral__namespace_place__field_indices_by_name,
-  1,  raftoral__namespace_place__number_ranges,
+  2,  raftoral__namespace_place__number_ranges,
   (ProtobufCMessageInit) raftoral__namespace_place__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -861,7 +875,7 @@ const ProtobufCMessageDescriptor raftoral__add_group_response__descriptor =
   (ProtobufCMessageInit) raftoral__add_group_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__split_group_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__split_group_request__field_descriptors[5] =
 {
   {
     "group_id",
@@ -911,17 +925,31 @@ static const ProtobufCFieldDescriptor raftoral__split_group_request__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "halves",
+    300,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SplitGroupRequest, halves),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__split_group_request__field_indices_by_name[] = {
   0,   /* field[0] = group_id */
+  4,   /* field[4] = halves */
   1,   /* field[1] = namespaces */
   2,   /* field[2] = node_ids */
   3,   /* field[3] = request_id */
 };
-static const ProtobufCIntRange raftoral__split_group_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__split_group_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 300, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__split_group_request__descriptor =
 {
@@ -931,10 +959,10 @@ const ProtobufCMessageDescriptor raftoral__split_group_request__descriptor =
   "Raftoral__SplitGroupRequest",
   "raftoral",
   sizeof(Raftoral__SplitGroupRequest),
-  4,
+  5,
   raftoral__split_group_request__field_descriptors,
   raftoral__split_group_request__field_indices_by_name,
-  1,  raftoral__split_group_request__number_ranges,
+  2,  raftoral__split_group_request__number_ranges,
   (ProtobufCMessageInit) raftoral__split_group_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -1507,7 +1535,7 @@ const ProtobufCMessageDescriptor raftoral__split_progress__descriptor =
   (ProtobufCMessageInit) raftoral__split_progress__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_group_request__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__describe_group_request__field_descriptors[2] =
 {
   {
     "moving_namespaces",
@@ -1521,14 +1549,28 @@ static const ProtobufCFieldDescriptor raftoral__describe_group_request__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "halves",
+    300,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeGroupRequest, halves),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__describe_group_request__field_indices_by_name[] = {
+  1,   /* field[1] = halves */
   0,   /* field[0] = moving_namespaces */
 };
-static const ProtobufCIntRange raftoral__describe_group_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__describe_group_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 300, 1 },
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_group_request__descriptor =
 {
@@ -1538,10 +1580,10 @@ const ProtobufCMessageDescriptor raftoral__describe_group_request__descriptor =
   "Raftoral__DescribeGroupRequest",
   "raftoral",
   sizeof(Raftoral__DescribeGroupRequest),
-  1,
+  2,
   raftoral__describe_group_request__field_descriptors,
   raftoral__describe_group_request__field_indices_by_name,
-  1,  raftoral__describe_group_request__number_ranges,
+  2,  raftoral__describe_group_request__number_ranges,
   (ProtobufCMessageInit) raftoral__describe_group_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

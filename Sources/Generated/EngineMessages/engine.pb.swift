@@ -269,6 +269,8 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     /// Likewise.
     case discardRun(ExecutionCommand.DiscardRun)
     /// Likewise.
+    case dropStrays(ExecutionCommand.DropStrays)
+    /// Likewise.
     case split(ExecutionCommand.Split)
     /// Likewise.
     case endSplit(ExecutionCommand.EndSplit)
@@ -361,6 +363,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 184: self = .holdRun(try FieldReader.present(raw.pointee.hold_run, "raftoral.engine.ExecutionCommand.hold_run"))
         case 185: self = .releaseRun(try FieldReader.present(raw.pointee.release_run, "raftoral.engine.ExecutionCommand.release_run"))
         case 186: self = .discardRun(try FieldReader.present(raw.pointee.discard_run, "raftoral.engine.ExecutionCommand.discard_run"))
+        case 300: self = .dropStrays(try FieldReader.present(raw.pointee.drop_strays, "raftoral.engine.ExecutionCommand.drop_strays"))
         case 210: self = .split(try FieldReader.present(raw.pointee.split, "raftoral.engine.ExecutionCommand.split"))
         case 211: self = .endSplit(try FieldReader.present(raw.pointee.end_split, "raftoral.engine.ExecutionCommand.end_split"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
@@ -370,6 +373,7 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .dropStrays(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(300, since: mark) }
         case .changeRegistry(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(220, since: mark) }
         case .endSplit(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(211, since: mark) }
         case .split(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(210, since: mark) }
@@ -904,7 +908,7 @@ extension ExecutionCommand {
         /// The id of the new group.
         public var plan: GroupID
         public var founders: [NodeID]
-        /// Only their numbers, names and ids.
+        /// Only their numbers, names and ids, and the ranges that the new group gets.
         public var namespaces: [NamespaceRecord]
 
         public init(plan: GroupID = 0, founders: [NodeID] = [], namespaces: [NamespaceRecord] = []) {
@@ -941,11 +945,14 @@ extension ExecutionCommand {
         public var isCommitted: Bool
         /// For a group that was recovered from before the split.
         public var namespaces: [NamespaceRecord]
+        /// Likewise: the lower halves of those that were halved.
+        public var kept: [NamespaceRecord]
 
-        public init(plan: GroupID = 0, isCommitted: Bool = false, namespaces: [NamespaceRecord] = []) {
+        public init(plan: GroupID = 0, isCommitted: Bool = false, namespaces: [NamespaceRecord] = [], kept: [NamespaceRecord] = []) {
             self.plan = plan
             self.isCommitted = isCommitted
             self.namespaces = namespaces
+            self.kept = kept
         }
     }
 }
@@ -958,14 +965,61 @@ extension ExecutionCommand.EndSplit: ProtobufMapped {
         self.init(
             plan: try FieldReader.identifier(raw.pointee.plan, "raftoral.engine.EndSplit.plan"),
             isCommitted: raw.pointee.is_committed != 0,
-            namespaces: try FieldReader.list(raw.pointee.n_namespaces, raw.pointee.namespaces) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.EndSplit.namespaces") })
+            namespaces: try FieldReader.list(raw.pointee.n_namespaces, raw.pointee.namespaces) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.EndSplit.namespaces") },
+            kept: try FieldReader.list(raw.pointee.n_kept, raw.pointee.kept) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.EndSplit.kept") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.kept.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(300, since: mark) } }
         for element in self.namespaces.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
         if self.isCommitted { writer.varint(2, self.isCommitted ? 1 : 0) }
         if self.plan.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.plan.rawValue)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// Deletes runs that a halving has given to another group.
+    public struct DropStrays: Equatable, Sendable {
+        /// Of the namespace.
+        public var number: UInt32
+        /// That it had when the search began.
+        public var hashRange: HashRange
+        /// Replicated sums count these, so the entry reads them.
+        public var countedRuns: [LogIndex]
+        public var otherRuns: [LogIndex]
+        public var isLast: Bool
+
+        public init(number: UInt32 = 0, hashRange: HashRange = 0, countedRuns: [LogIndex] = [], otherRuns: [LogIndex] = [], isLast: Bool = false) {
+            self.number = number
+            self.hashRange = hashRange
+            self.countedRuns = countedRuns
+            self.otherRuns = otherRuns
+            self.isLast = isLast
+        }
+    }
+}
+
+extension ExecutionCommand.DropStrays: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__DropStrays
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__drop_strays__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            number: raw.pointee.number,
+            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.engine.DropStrays.hash_range"),
+            countedRuns: try FieldReader.list(raw.pointee.n_counted_runs, raw.pointee.counted_runs) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.DropStrays.counted_runs") },
+            otherRuns: try FieldReader.list(raw.pointee.n_other_runs, raw.pointee.other_runs) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.DropStrays.other_runs") },
+            isLast: raw.pointee.is_last != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.isLast { writer.varint(5, self.isLast ? 1 : 0) }
+        if !self.otherRuns.isEmpty { let mark = writer.count; for element in self.otherRuns.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(4, since: mark) }
+        if !self.countedRuns.isEmpty { let mark = writer.count; for element in self.countedRuns.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(3, since: mark) }
+        if self.hashRange.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.hashRange.rawValue)) }
+        if self.number != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.number)) }
     }
 }
 
@@ -977,13 +1031,16 @@ public struct SplitRecord: ComparedByEncoding {
     public var founders: [NodeID]
     /// The numbers of those that move, while they are frozen.
     public var namespaces: [UInt32]
+    /// Of these, the ones whose lower half stays.
+    public var halved: [UInt32]
 
-    public init(plan: GroupID = 0, phase: SplitPhase = .aborted, source: GroupOrigin? = nil, founders: [NodeID] = [], namespaces: [UInt32] = []) {
+    public init(plan: GroupID = 0, phase: SplitPhase = .aborted, source: GroupOrigin? = nil, founders: [NodeID] = [], namespaces: [UInt32] = [], halved: [UInt32] = []) {
         self.plan = plan
         self.phase = phase
         self.source = source
         self.founders = founders
         self.namespaces = namespaces
+        self.halved = halved
     }
 }
 
@@ -1006,11 +1063,13 @@ extension SplitRecord: ProtobufMessage {
             phase: SplitPhase(rawValue: Int32(truncatingIfNeeded: raw.pointee.phase.rawValue)),
             source: try FieldReader.message(raw.pointee.source),
             founders: try FieldReader.list(raw.pointee.n_founders, raw.pointee.founders) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.SplitRecord.founders") },
-            namespaces: FieldReader.numbers(raw.pointee.n_namespaces, raw.pointee.namespaces))
+            namespaces: FieldReader.numbers(raw.pointee.n_namespaces, raw.pointee.namespaces),
+            halved: FieldReader.numbers(raw.pointee.n_halved, raw.pointee.halved))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.halved.isEmpty { let mark = writer.count; for element in self.halved.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(300, since: mark) }
         if !self.namespaces.isEmpty { let mark = writer.count; for element in self.namespaces.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(5, since: mark) }
         if !self.founders.isEmpty { let mark = writer.count; for element in self.founders.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(4, since: mark) }
         if let value = self.source { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }

@@ -51,12 +51,15 @@ public struct NamespacePlace: WireMessage {
     public var id: String
     /// 0: all ids. Otherwise the top 32 bits of the first hash, then those of the last one, inverted.
     public var hashRange: HashRange
+    /// In the plan of a halving: the lower half, which stays. Otherwise 0.
+    public var keptHashRange: HashRange
 
-    public init(name: String = "", number: UInt32 = 0, id: String = "", hashRange: HashRange = 0) {
+    public init(name: String = "", number: UInt32 = 0, id: String = "", hashRange: HashRange = 0, keptHashRange: HashRange = 0) {
         self.name = name
         self.number = number
         self.id = id
         self.hashRange = hashRange
+        self.keptHashRange = keptHashRange
     }
 }
 
@@ -78,11 +81,13 @@ extension NamespacePlace: ProtobufMessage {
             name: try FieldReader.text(raw.pointee.name, "raftoral.NamespacePlace.name"),
             number: raw.pointee.number,
             id: try FieldReader.text(raw.pointee.id, "raftoral.NamespacePlace.id"),
-            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.NamespacePlace.hash_range"))
+            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.NamespacePlace.hash_range"),
+            keptHashRange: try FieldReader.identifier(raw.pointee.kept_hash_range, "raftoral.NamespacePlace.kept_hash_range"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.keptHashRange.rawValue != 0 { writer.varint(300, UInt64(truncatingIfNeeded: self.keptHashRange.rawValue)) }
         if self.hashRange.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.hashRange.rawValue)) }
         if !self.id.isEmpty { writer.text(3, self.id) }
         if self.number != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.number)) }
@@ -174,12 +179,15 @@ public struct SplitGroupRequest: WireMessage {
     /// As in AddGroupRequest.
     public var nodeIDs: [NodeID]
     public var requestID: String
+    /// Only the upper half of the hashes that the group has of each namespace moves.
+    public var halves: Bool
 
-    public init(groupID: GroupID = 0, namespaces: [String] = [], nodeIDs: [NodeID] = [], requestID: String = "") {
+    public init(groupID: GroupID = 0, namespaces: [String] = [], nodeIDs: [NodeID] = [], requestID: String = "", halves: Bool = false) {
         self.groupID = groupID
         self.namespaces = namespaces
         self.nodeIDs = nodeIDs
         self.requestID = requestID
+        self.halves = halves
     }
 }
 
@@ -201,11 +209,13 @@ extension SplitGroupRequest: ProtobufMessage {
             groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.SplitGroupRequest.group_id"),
             namespaces: try FieldReader.list(raw.pointee.n_namespaces, raw.pointee.namespaces) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.SplitGroupRequest.namespaces") },
             nodeIDs: try FieldReader.list(raw.pointee.n_node_ids, raw.pointee.node_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.SplitGroupRequest.node_ids") },
-            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.SplitGroupRequest.request_id"))
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.SplitGroupRequest.request_id"),
+            halves: raw.pointee.halves != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.halves { writer.varint(300, self.halves ? 1 : 0) }
         if !self.requestID.isEmpty { writer.text(4, self.requestID) }
         if !self.nodeIDs.isEmpty { let mark = writer.count; for element in self.nodeIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(3, since: mark) }
         for element in self.namespaces.reversed() { writer.text(2, element) }
@@ -601,9 +611,12 @@ extension SplitProgress: ProtobufMessage {
 public struct DescribeGroupRequest: WireMessage {
     /// The call fails unless a split can move these.
     public var movingNamespaces: [String]
+    /// Or halve them.
+    public var halves: Bool
 
-    public init(movingNamespaces: [String] = []) {
+    public init(movingNamespaces: [String] = [], halves: Bool = false) {
         self.movingNamespaces = movingNamespaces
+        self.halves = halves
     }
 }
 
@@ -622,11 +635,13 @@ extension DescribeGroupRequest: ProtobufMessage {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            movingNamespaces: try FieldReader.list(raw.pointee.n_moving_namespaces, raw.pointee.moving_namespaces) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.DescribeGroupRequest.moving_namespaces") })
+            movingNamespaces: try FieldReader.list(raw.pointee.n_moving_namespaces, raw.pointee.moving_namespaces) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.DescribeGroupRequest.moving_namespaces") },
+            halves: raw.pointee.halves != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.halves { writer.varint(300, self.halves ? 1 : 0) }
         for element in self.movingNamespaces.reversed() { writer.text(1, element) }
     }
 }

@@ -82,6 +82,7 @@ package final class StateDatabase {
         sqlite3_extended_result_codes(connection, 1)
         // A checkpoint waits for the short reads that are under way.
         sqlite3_busy_timeout(connection, .max)
+        try check(OwnsFunction.add(to: connection))
     }
 
     /// SQLite reads a name that begins with "file:" as a URI, and ":memory:" as no file at all.

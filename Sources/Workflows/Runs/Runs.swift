@@ -60,18 +60,24 @@ package final class Runs {
         _ name: Name, in namespace: String, while isWanted: @escaping () -> Bool,
         completion: @escaping (Result<Execution?, GRPCStatus>) -> Void
     ) {
-        guard let number = engine.namespaces[namespace]?.number else {
+        guard let scope = engine.namespaces[namespace] else {
             let hasMoved =
                 engine.hasMoved(namespace) && !group.node.configuration.injectedBugs.contains(.readsMovedRuns)
             return completion(hasMoved ? .failure(.moved) : .success(nil))
         }
-        let section = if case .standalone(let kind, _, _) = name { kind.section(of: number) } else { number }
+        let section =
+            if case .standalone(let kind, _, _) = name { kind.section(of: scope.number) } else { scope.number }
         let (key, workflowID): (RunName, String) =
             switch name {
             case .index(let index): (.index(index), "")
             case .workflow(let id, let runID), .standalone(_, let id, let runID):
                 (RunName(workflowID: id, runID: runID, in: section), id)
             }
+        if scope.isSpread, !workflowID.isEmpty, !scope.owns(id: workflowID),
+            !group.node.configuration.injectedBugs.contains(.findsStrays)
+        {
+            return completion(.failure(.moved))
+        }
         if let run = engine.cache[key] {
             let isFound =
                 engine.exists(run, at: engine.newestMilliseconds) && engine.isRun(run, of: workflowID, in: section)
@@ -145,7 +151,7 @@ package final class Runs {
         } completion: { [self] events in
             run.with(events) {
                 if run.history.has(id) { return body() }
-                if engine.mayHaveMoved(run.state.namespace) { return call.failAsMoved() }
+                if engine.mayHaveMoved(run) { return call.failAsMoved() }
                 if run.namespace?.exportsRuns == true {
                     return call.fail(.unavailable, "the workflow has left the nodes while it was read: try again")
                 }
@@ -181,12 +187,18 @@ package final class Runs {
                 "the query has not ended within \(milliseconds) ms: narrow its filter")
         }
         call.onCancel = { cancellation.set() }
+        let range = namespace.flatMap { engine.namespaces[number: $0]?.range }
         read(
             after: mayBeStale && group.diskProblem != nil ? 0 : engine.changedIndex, until: cancellation, for: call,
             query, always: timer.cancel
         ) { [self] output in
             // The store may have deleted a part of what has moved.
-            if let namespace, engine.mayHaveMoved(namespace) { call.failAsMoved() } else { completion(output) }
+            if let namespace,
+                engine.mayHaveMoved(namespace) || engine.namespaces[number: namespace]?.range ?? range != range
+            {
+                return call.failAsMoved()
+            }
+            completion(output)
         }
     }
 
@@ -237,15 +249,15 @@ package final class Runs {
         guard group.node.phase == .running else { return call.fail(CommandError.shuttingDown) }
         if let status = call.obstacle(toWaitingBeside: waiters.count, on: group.node) { return call.fail(status) }
         if !namesRun { call.forbidRepetition() }
-        let (index, namespace) = (run.id.index, run.state.namespace)
+        let (index, namespace, hash) = (run.id.index, run.state.namespace, run.workflowHash)
         // The answer after a timeout names the run, which a repetition in another group might not find again.
         let earlyAnswer = namesRun ? nil : timeout?.action
-        if engine.mayHaveMoved(namespace) { return earlyAnswer?() ?? call.failAsMoved() }
+        if engine.mayHaveMoved(namespace, hash: hash) { return earlyAnswer?() ?? call.failAsMoved() }
         let waiter = RunWaiters.Waiter(call, followsChanges: followsChanges) { [self] rejection in
-            if let current = engine.cache[index], current.namespace?.isOwned == true {
+            if let current = engine.cache[index], current.namespace?.isOwned == true, !current.isStray {
                 return answer(current, rejection)
             }
-            if engine.mayHaveMoved(namespace) {
+            if engine.mayHaveMoved(namespace, hash: hash) {
                 earlyAnswer?() ?? call.failAsMoved()
                 return true
             }

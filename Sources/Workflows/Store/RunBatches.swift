@@ -50,12 +50,14 @@ struct RunBatches {
     mutating func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
         (outcome, milliseconds, hasMore) = (Outcome(), engine.newestMilliseconds, false)
         let (runs, expiries) = (engine.takeChangedRuns(), engine.namespaces.expiries(at: milliseconds))
+        let dropped = engine.takeDroppedRows()
         batch.perform { [indexes, outcome, limits = engine.limits] database throws(StorageError) in
             var writer = RunWriter(database, indexes: indexes)
             writer.limits = limits
             var budget = RunWriter.Budget(runCount: Self.deletedCountPerBatchMax + 2 * runs.count)
             let hasFreePages = try database.deleting { pageCountMax throws(StorageError) in
                 try writer.write(all: runs)
+                try writer.delete(dropped)
                 budget.runCount = min(budget.runCount, max(2, pageCountMax / Self.pageCountPerDeletion))
                 for (namespace, end) in expiries {
                     outcome.oldestEnds[namespace] = .some(

@@ -249,6 +249,27 @@ package struct RunWriter {
         return try RunReader(database, group: .firstWorkflows).oldestEnd(in: namespace)
     }
 
+    /// Deletes strays in any state. Those that have expired may be gone already.
+    mutating func delete(_ dropped: DroppedRows) throws(StorageError) {
+        for number in dropped.recentEnds {
+            // The new group of a split begins with a stored state, so the table has exactly the ends from before it.
+            try database.execute("DELETE FROM recent_ends WHERE namespace = ?", .int(number))
+        }
+        for (index, name, owned) in dropped.runs {
+            let id = try database.first("SELECT workflow_id FROM run_states WHERE run = ?", [.index(index)]) {
+                $0.text(0)
+            }
+            guard let id, !owned.contains(StableHash.workflow(id, in: name)) else { continue }
+            if case .success(let run)? = try RunReader(database, group: .firstWorkflows).runWithoutEvents(index),
+                run.isRunning || run.state.hasWorkAfterEnd
+            {
+                try replace(taskRows(of: run), by: [])
+                slots.add(-1, forSlotsOf: run)
+            }
+            try delete(index)
+        }
+    }
+
     /// Deletes what is left of deleted namespaces.
     mutating func deleteNamespaces(_ budget: inout Budget) throws(StorageError) {
         while !budget.isSpent,

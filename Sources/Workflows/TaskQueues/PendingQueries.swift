@@ -236,7 +236,7 @@ final class PendingQueries {
     }
 
     func failMoved() {
-        let moved = queries.filter { dispatcher.engine.mayHaveMoved($0.value.run.state.namespace) }
+        let moved = queries.filter { dispatcher.engine.mayHaveMoved($0.value.run) }
         for number in moved.keys.ordered() { remove(number)?.call.failAsMoved() }
     }
 

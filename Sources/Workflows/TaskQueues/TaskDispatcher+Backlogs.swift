@@ -44,7 +44,8 @@ extension TaskDispatcher {
         let (key, room, reading) = (queue.key, room, plan(for: queue))
         guard !reading.lanes.isEmpty || !reading.searches.isEmpty else { return }
         queue.arrivals = []
-        let (filter, generation) = (VersionFilter(key, routing(of: key)), queue.generation)
+        let owned = OwnedRows(engine.namespaces[number: key.namespace])
+        let (filter, generation) = (VersionFilter(key, routing(of: key), owned), queue.generation)
         group.readStore(after: engine.changedIndex, until: nil) { database throws(StorageError) in
             var (heads, nextKeys): ([Head], [UTF8Key?]) = ([], [])
             var lanes = reading.lanes

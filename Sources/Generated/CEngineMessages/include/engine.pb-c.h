@@ -40,6 +40,7 @@ typedef struct Raftoral__Engine__AnnounceQuery Raftoral__Engine__AnnounceQuery;
 typedef struct Raftoral__Engine__MachineState Raftoral__Engine__MachineState;
 typedef struct Raftoral__Engine__SplitGroup Raftoral__Engine__SplitGroup;
 typedef struct Raftoral__Engine__EndSplit Raftoral__Engine__EndSplit;
+typedef struct Raftoral__Engine__DropStrays Raftoral__Engine__DropStrays;
 typedef struct Raftoral__Engine__SplitRecord Raftoral__Engine__SplitRecord;
 typedef struct Raftoral__Engine__GroupOrigin Raftoral__Engine__GroupOrigin;
 typedef struct Raftoral__Engine__NamespaceRecord Raftoral__Engine__NamespaceRecord;
@@ -249,6 +250,7 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_HOLD_RUN = 184,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RELEASE_RUN = 185,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DISCARD_RUN = 186,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DROP_STRAYS = 300,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_SPLIT = 210,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_SPLIT = 211
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
@@ -488,6 +490,10 @@ struct  Raftoral__Engine__ExecutionCommand
      * likewise
      */
     Raftoral__Engine__DiscardRun *discard_run;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__DropStrays *drop_strays;
     /*
      * likewise
      */
@@ -740,7 +746,7 @@ struct  Raftoral__Engine__SplitGroup
   size_t n_founders;
   uint64_t *founders;
   /*
-   * only their numbers, names and ids
+   * only their numbers, names and ids, and the ranges that the new group gets
    */
   size_t n_namespaces;
   Raftoral__Engine__NamespaceRecord **namespaces;
@@ -763,10 +769,43 @@ struct  Raftoral__Engine__EndSplit
    */
   size_t n_namespaces;
   Raftoral__Engine__NamespaceRecord **namespaces;
+  /*
+   * likewise: the lower halves of those that were halved
+   */
+  size_t n_kept;
+  Raftoral__Engine__NamespaceRecord **kept;
 };
 #define RAFTORAL__ENGINE__END_SPLIT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__end_split__descriptor) \
-    , 0, 0, 0,NULL }
+    , 0, 0, 0,NULL, 0,NULL }
+
+
+/*
+ * Deletes runs that a halving has given to another group.
+ */
+struct  Raftoral__Engine__DropStrays
+{
+  ProtobufCMessage base;
+  /*
+   * of the namespace
+   */
+  uint32_t number;
+  /*
+   * that it had when the search began
+   */
+  uint64_t hash_range;
+  /*
+   * replicated sums count these, so the entry reads them
+   */
+  size_t n_counted_runs;
+  uint64_t *counted_runs;
+  size_t n_other_runs;
+  uint64_t *other_runs;
+  protobuf_c_boolean is_last;
+};
+#define RAFTORAL__ENGINE__DROP_STRAYS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__drop_strays__descriptor) \
+    , 0, 0, 0,NULL, 0,NULL, 0 }
 
 
 struct  Raftoral__Engine__SplitRecord
@@ -785,10 +824,15 @@ struct  Raftoral__Engine__SplitRecord
    */
   size_t n_namespaces;
   uint32_t *namespaces;
+  /*
+   * of these, the ones whose lower half stays
+   */
+  size_t n_halved;
+  uint32_t *halved;
 };
 #define RAFTORAL__ENGINE__SPLIT_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__split_record__descriptor) \
-    , 0, RAFTORAL__ENGINE__SPLIT_PHASE__SPLIT_PHASE_ABORTED, NULL, 0,NULL, 0,NULL }
+    , 0, RAFTORAL__ENGINE__SPLIT_PHASE__SPLIT_PHASE_ABORTED, NULL, 0,NULL, 0,NULL, 0,NULL }
 
 
 struct  Raftoral__Engine__GroupOrigin
@@ -3032,6 +3076,25 @@ Raftoral__Engine__EndSplit *
 void   raftoral__engine__end_split__free_unpacked
                      (Raftoral__Engine__EndSplit *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__DropStrays methods */
+void   raftoral__engine__drop_strays__init
+                     (Raftoral__Engine__DropStrays         *message);
+size_t raftoral__engine__drop_strays__get_packed_size
+                     (const Raftoral__Engine__DropStrays   *message);
+size_t raftoral__engine__drop_strays__pack
+                     (const Raftoral__Engine__DropStrays   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__drop_strays__pack_to_buffer
+                     (const Raftoral__Engine__DropStrays   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__DropStrays *
+       raftoral__engine__drop_strays__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__drop_strays__free_unpacked
+                     (Raftoral__Engine__DropStrays *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SplitRecord methods */
 void   raftoral__engine__split_record__init
                      (Raftoral__Engine__SplitRecord         *message);
@@ -4589,6 +4652,9 @@ typedef void (*Raftoral__Engine__SplitGroup_Closure)
 typedef void (*Raftoral__Engine__EndSplit_Closure)
                  (const Raftoral__Engine__EndSplit *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__DropStrays_Closure)
+                 (const Raftoral__Engine__DropStrays *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__SplitRecord_Closure)
                  (const Raftoral__Engine__SplitRecord *message,
                   void *closure_data);
@@ -4869,6 +4935,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__announce_query__descri
 extern const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__split_group__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__end_split__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__drop_strays__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__split_record__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__group_origin__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor;

@@ -74,10 +74,14 @@ struct  Raftoral__NamespacePlace
    * 0: all ids. Otherwise the top 32 bits of the first hash, then those of the last one, inverted
    */
   uint64_t hash_range;
+  /*
+   * in the plan of a halving: the lower half, which stays. Otherwise 0
+   */
+  uint64_t kept_hash_range;
 };
 #define RAFTORAL__NAMESPACE_PLACE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__namespace_place__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 /*
@@ -134,10 +138,14 @@ struct  Raftoral__SplitGroupRequest
   size_t n_node_ids;
   uint64_t *node_ids;
   char *request_id;
+  /*
+   * only the upper half of the hashes that the group has of each namespace moves
+   */
+  protobuf_c_boolean halves;
 };
 #define RAFTORAL__SPLIT_GROUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__split_group_request__descriptor) \
-    , 0, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string }
+    , 0, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -340,10 +348,14 @@ struct  Raftoral__DescribeGroupRequest
    */
   size_t n_moving_namespaces;
   char **moving_namespaces;
+  /*
+   * or halve them
+   */
+  protobuf_c_boolean halves;
 };
 #define RAFTORAL__DESCRIBE_GROUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_group_request__descriptor) \
-    , 0,NULL }
+    , 0,NULL, 0 }
 
 
 /*

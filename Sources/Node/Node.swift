@@ -31,6 +31,7 @@ public final class Node {
         Diagnosis.self,
         ImportCalls.self,
         LegacyState.self,
+        ShardKeys.self,
     ]
 
     /// Replaced, like `workflows`, when the node changes its group.

@@ -32,7 +32,7 @@ final class GroupCarrierTests: XCTestCase {
                         completion(nil)
                     })
                 attempts.append(attempt)
-                carrier.carry(attempt, to: .callers(namespace))
+                carrier.carry(attempt, to: .callers(lane: UTF8Key("\(namespace)")))
             }
             pass()
         }

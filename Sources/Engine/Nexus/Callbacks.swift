@@ -81,7 +81,7 @@ package struct CallbackPart: RunPart {
         guard all[index].callback.isOfCluster else { return }
         guard let caller = all[index].caller else {
             // This group's copy of the key may have come after the callback.
-            if let number = all[index].callerNamespace, change.endpoints?.mayBeValid(in: number) == true {
+            if let number = all[index].claimedCaller?.namespace, change.endpoints?.mayBeValid(in: number) == true {
                 run.state.callbacks[index].isRemote = true
                 return
             }
@@ -122,7 +122,7 @@ extension Deliveries {
     func deliver(_ completion: OperationCompletion, from sender: Execution, _ change: inout Change) {
         let index = Int(completion.callbackPlace)
         guard sender.state.callbacks.indices.contains(index) else { return }
-        guard !engine.hasMoved(completion.caller.namespace) else {
+        guard engine.mayOwn(completion.caller), !engine.needsSearch(for: completion.caller) else {
             return engine.update(sender, &change) { run, _ in run.state.callbacks[index].isRemote = true }
         }
         let outcome = completion.outcome ?? sender.callbacks.outcome(for: sender.state.callbacks[index])

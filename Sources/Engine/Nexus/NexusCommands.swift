@@ -50,7 +50,7 @@ extension ExecutionCommand.CompleteOperation: AnyLevelCommand {
         guard [.completed, .failed, .canceled].contains(self.outcome.kind) else {
             throw .invalid("a completion must say that the operation has succeeded, has failed or is canceled")
         }
-        guard !engine.hasMoved(reference.namespace) else { throw .moved }
+        guard engine.mayOwn(reference) else { throw .moved }
         guard engine.complete(reference, with: self.outcome, deliveryID: deliveryID, &change) else {
             throw .operationNotFound
         }

@@ -31,6 +31,7 @@ package final class NexusEndpoints {
     func mayBeValid(in namespace: Namespace.Number) -> Bool {
         let standing = namespaces.standing(of: namespace)
         return standing == .elsewhere || standing == .unknown && isCopy
+            || isCopy && namespaces[held: namespace]?.isSpread == true
     }
 
     package subscript(id id: String) -> Temporal.Endpoint? { byID[UTF8Key(id)] }

@@ -166,6 +166,7 @@ package struct OperationPart: RunPart {
         } else {
             reference.workflowID = run.request.workflowID
         }
+        if run.namespace?.isSpread == true { reference.workflowHash = run.workflowHash }
         return reference
     }
 

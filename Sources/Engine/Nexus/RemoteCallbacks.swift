@@ -6,8 +6,22 @@ import RaftoralEngineMessages
 extension PendingCallback {
     package var token: String { callback.nexus?.header[NexusEndpoints.callbackTokenHeader] ?? "" }
 
-    /// The namespace that the token names. Only its group is sure to have the key that checks the token.
-    package var callerNamespace: Namespace.Number? { (caller ?? OperationReference(uncheckedToken: token))?.namespace }
+    /// The operation that the token names. Only its group is sure to have the key that checks the token.
+    package var claimedCaller: OperationReference? { caller ?? OperationReference(uncheckedToken: token) }
+}
+
+extension ExecutionMachine {
+    /// False if the caller is frozen, or certainly belongs to another group.
+    package func mayOwn(_ caller: OperationReference) -> Bool {
+        guard let namespace = namespaces[number: caller.namespace] else { return !hasMoved(caller.namespace) }
+        guard caller.workflowID.isEmpty else { return namespace.owns(id: caller.workflowID) }
+        return caller.workflowHash == 0 || namespace.owns(caller.workflowHash)
+    }
+
+    /// A standalone operation from before its namespace was spread may be in any shard.
+    func needsSearch(for caller: OperationReference) -> Bool {
+        caller.workflowID.isEmpty && caller.workflowHash == 0 && namespaces[number: caller.namespace]?.isSpread == true
+    }
 }
 
 extension CallbackPart {

@@ -20,13 +20,11 @@ struct CallbackTask {
 extension NexusRow.Lane {
     var isOfCallbacks: Bool { endpoint.text.hasPrefix("http") }
 
-    /// Callbacks to other groups have a lane for each namespace of callers, so a group that is down holds back only its own.
+    /// Callbacks to other groups have a lane for each namespace of callers, and for each sixteenth of a spread one. So a
+    /// group that is down holds back few results for others.
     fileprivate static let callerPrefix = "to:"
 
-    var callerNamespace: Namespace.Number? {
-        endpoint.text.hasPrefix(Self.callerPrefix)
-            ? Namespace.Number(endpoint.text.dropFirst(Self.callerPrefix.count)) : nil
-    }
+    var leadsToCallers: Bool { endpoint.text.hasPrefix(Self.callerPrefix) }
 }
 
 extension TaskPosition {
@@ -35,7 +33,10 @@ extension TaskPosition {
 }
 
 extension PendingCallback {
-    fileprivate var lane: String { isRemote ? NexusRow.Lane.callerPrefix + "\(callerNamespace ?? 0)" : origin }
+    fileprivate var lane: String {
+        guard isRemote, let caller = claimedCaller else { return origin }
+        return NexusRow.Lane.callerPrefix + "\(caller.namespace)/\(caller.workflowHash >> 60)"
+    }
 
     fileprivate var path: String {
         let segments = (callback.nexus?.url ?? "").prefix { $0 != "?" }.split(separator: "/").dropFirst(2)

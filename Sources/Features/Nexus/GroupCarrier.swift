@@ -27,7 +27,7 @@ final class GroupCarrier {
 
     enum Destination: Hashable {
         case workers(namespace: UTF8Key, queue: UTF8Key)
-        case callers(Namespace.Number)
+        case callers(lane: UTF8Key)
     }
 
     enum Reply {
@@ -181,7 +181,7 @@ extension GroupCarrier {
             switch destination {
             case .workers(let namespace, let queue):
                 return GroupCarrier.run(task, in: namespace.text, queue: queue.text, router, node, reply)
-            case .callers(let number): return GroupCarrier.complete(task, in: number, router, node, reply)
+            case .callers: return GroupCarrier.complete(task, router, node, reply)
             }
         }
     }
@@ -209,7 +209,7 @@ extension GroupCarrier {
     }
 
     private static func complete(
-        _ task: NexusTask, in namespace: Namespace.Number, _ router: Router, _ node: NodeContext,
+        _ task: NexusTask, _ router: Router, _ node: NodeContext,
         _ reply: @escaping (Reply) -> Void
     ) -> () -> Void {
         guard let sent = task.callback else { invariantBroken("only callbacks go to callers") }
@@ -217,7 +217,7 @@ extension GroupCarrier {
             token: sent.callback.token, outcome: sent.outcome.bounded.encoded(), deliveryID: sent.deliveryID)
         let (name, timeout) = (sent.namespace, Nanoseconds.milliseconds(UInt64(clamping: task.timeoutMilliseconds)))
         let isLossy = node.configuration.injectedBugs.contains(.dropsUnansweredCompletions)
-        return router.callGroup(.namespaceNumber(namespace), request, timeout: timeout) { result in
+        return router.complete(request, timeout: timeout, keepsTime: true) { result in
             guard case .failure(let status) = result, !isLossy else { return reply(.answered(NexusOutcome())) }
             guard status.code == .notFound || status.code == .invalidArgument else {
                 return reply(loss(status, in: name, node))

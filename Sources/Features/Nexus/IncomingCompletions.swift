@@ -1,7 +1,9 @@
+import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralRouter
+import RaftoralTransport
 import RaftoralWorkflows
 
 /// Takes the result of an operation from another group, or from a node that has got it over HTTP.
@@ -21,8 +23,27 @@ struct IncomingCompletions {
         let name = workflows.engine.namespaces[number: reference.namespace]?.name ?? ""
         let response = CompleteNexusOperationResponse(callerNamespace: name)
         guard !request.onlyChecksToken else { return call.respond(response) }
+        // The router goes on to the next shard, or waits for the end of a split.
+        guard workflows.engine.mayOwn(reference) else {
+            return call.fail(.notFound, "the operation is not in this group")
+        }
         let completion = ExecutionCommand.CompleteOperation(
             token: request.token, outcome: outcome, deliveryID: request.deliveryID)
         workflows.group.propose(.completeOperation(completion)) { call.respond(to: $0) { _ in response } }
+    }
+}
+
+extension Router {
+    /// Sends the result to the leader that has the operation. Returns what cancels the call.
+    @discardableResult
+    func complete(
+        _ request: CompleteNexusOperationRequest, timeout: Nanoseconds, keepsTime: Bool,
+        completion: @escaping (Result<CompleteNexusOperationResponse, GRPCStatus>) -> Void
+    ) -> () -> Void {
+        let caller = OperationReference(uncheckedToken: request.token) ?? OperationReference()
+        return callGroup(
+            .shardOfNumber(caller.namespace, hash: caller.workflowHash), request, timeout: timeout,
+            keepsTime: keepsTime,
+            searchesShards: caller.workflowHash == 0, completion: completion)
     }
 }

@@ -246,9 +246,9 @@ final class NexusDispatcher: EffectJob {
         if lane.key.endpoint.text == SystemEndpoint.key, let namespace = engine.namespaces[number: lane.key.namespace] {
             return systemCalls.carry(attempt, in: namespace.name)
         }
-        if let callers = lane.key.callerNamespace { return groups.carry(attempt, to: .callers(callers)) }
+        if lane.key.leadsToCallers { return groups.carry(attempt, to: .callers(lane: lane.key.endpoint)) }
         switch attempt.target {
-        case .worker(let worker) where engine.namespaces[worker.namespace] == nil:
+        case .worker(let worker) where engine.namespaces[worker.namespace]?.isHome != true:
             groups.carry(attempt, to: .workers(namespace: UTF8Key(worker.namespace), queue: UTF8Key(worker.taskQueue)))
         case .worker: queues.carry(attempt)
         case .external: urls.carry(attempt)

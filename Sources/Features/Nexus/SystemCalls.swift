@@ -18,7 +18,9 @@ struct SystemCalls {
             guard let router else { return attempt.finish(.upstreamTimeout) }
             do throws(GRPCStatus) {
                 let timeout = Nanoseconds.milliseconds(UInt64(clamping: task.timeoutMilliseconds))
-                router.call(try Self.request(in: start, namespace, router), timeout: timeout) {
+                let request = try Self.request(in: start, namespace, router)
+                let target = GroupTarget.shard(namespace, hash: StableHash.workflow(request.workflowID, in: namespace))
+                router.callGroup(target, request, timeout: timeout) {
                     attempt.finish(Self.outcome($0))
                 }
             } catch {

@@ -1442,7 +1442,7 @@ const ProtobufCMessageDescriptor raftoral__engine__operation_cancellation__descr
   (ProtobufCMessageInit) raftoral__engine__operation_cancellation__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__operation_reference__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__engine__operation_reference__field_descriptors[5] =
 {
   {
     "namespace",
@@ -1492,17 +1492,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__operation_reference__fie
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "workflow_hash",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__OperationReference, workflow_hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__operation_reference__field_indices_by_name[] = {
   0,   /* field[0] = namespace */
   3,   /* field[3] = request_id */
   2,   /* field[2] = run */
+  4,   /* field[4] = workflow_hash */
   1,   /* field[1] = workflow_id */
 };
 static const ProtobufCIntRange raftoral__engine__operation_reference__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__operation_reference__descriptor =
 {
@@ -1512,7 +1525,7 @@ const ProtobufCMessageDescriptor raftoral__engine__operation_reference__descript
   "Raftoral__Engine__OperationReference",
   "raftoral.engine",
   sizeof(Raftoral__Engine__OperationReference),
-  4,
+  5,
   raftoral__engine__operation_reference__field_descriptors,
   raftoral__engine__operation_reference__field_indices_by_name,
   1,  raftoral__engine__operation_reference__number_ranges,

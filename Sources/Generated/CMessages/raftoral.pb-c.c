@@ -16018,18 +16018,20 @@ const ProtobufCMessageDescriptor raftoral__end_backup_response__descriptor =
   (ProtobufCMessageInit) raftoral__end_backup_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__shard_need__enum_values_by_number[3] =
+static const ProtobufCEnumValue raftoral__shard_need__enum_values_by_number[4] =
 {
   { "ANY_RANGE", "RAFTORAL__SHARD_NEED__ANY_RANGE", 0 },
   { "WHOLE_RANGE", "RAFTORAL__SHARD_NEED__WHOLE_RANGE", 1 },
   { "STEADY_RANGE", "RAFTORAL__SHARD_NEED__STEADY_RANGE", 2 },
+  { "NEXT_RANGE", "RAFTORAL__SHARD_NEED__NEXT_RANGE", 3 },
 };
 static const ProtobufCIntRange raftoral__shard_need__value_ranges[] = {
-{0, 0},{0, 3}
+{0, 0},{0, 4}
 };
-static const ProtobufCEnumValueIndex raftoral__shard_need__enum_values_by_name[3] =
+static const ProtobufCEnumValueIndex raftoral__shard_need__enum_values_by_name[4] =
 {
   { "ANY_RANGE", 0 },
+  { "NEXT_RANGE", 3 },
   { "STEADY_RANGE", 2 },
   { "WHOLE_RANGE", 1 },
 };
@@ -16040,9 +16042,9 @@ const ProtobufCEnumDescriptor raftoral__shard_need__descriptor =
   "ShardNeed",
   "Raftoral__ShardNeed",
   "raftoral",
-  3,
+  4,
   raftoral__shard_need__enum_values_by_number,
-  3,
+  4,
   raftoral__shard_need__enum_values_by_name,
   1,
   raftoral__shard_need__value_ranges,

@@ -510,12 +510,15 @@ public struct OperationReference: ComparedByEncoding {
     /// Without a workflow id.
     public var run: LogIndex
     public var requestID: String
+    /// 0: the namespace was not spread.
+    public var workflowHash: UInt64
 
-    public init(namespace: UInt32 = 0, workflowID: String = "", run: LogIndex = 0, requestID: String = "") {
+    public init(namespace: UInt32 = 0, workflowID: String = "", run: LogIndex = 0, requestID: String = "", workflowHash: UInt64 = 0) {
         self.namespace = namespace
         self.workflowID = workflowID
         self.run = run
         self.requestID = requestID
+        self.workflowHash = workflowHash
     }
 }
 
@@ -537,11 +540,13 @@ extension OperationReference: ProtobufMessage {
             namespace: raw.pointee.namespace_,
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.OperationReference.workflow_id"),
             run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.OperationReference.run"),
-            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.OperationReference.request_id"))
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.OperationReference.request_id"),
+            workflowHash: raw.pointee.workflow_hash)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.workflowHash != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.workflowHash)) }
         if !self.requestID.isEmpty { writer.text(4, self.requestID) }
         if self.run.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.run.rawValue)) }
         if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }

@@ -14,6 +14,8 @@ public enum ShardNeed: ProtobufEnum {
     case wholeRange
     /// All shards are asked, so the range must not change meanwhile. The call is safe to repeat.
     case steadyRange
+    /// The hash is not known, so after NOT_FOUND the next shard is asked.
+    case nextRange
     /// Of a later version of the contract.
     case unrecognized(Int32)
 
@@ -22,6 +24,7 @@ public enum ShardNeed: ProtobufEnum {
         case 0: self = .anyRange
         case 1: self = .wholeRange
         case 2: self = .steadyRange
+        case 3: self = .nextRange
         default: self = .unrecognized(rawValue)
         }
     }
@@ -31,6 +34,7 @@ public enum ShardNeed: ProtobufEnum {
         case .anyRange: 0
         case .wholeRange: 1
         case .steadyRange: 2
+        case .nextRange: 3
         case .unrecognized(let number): number
         }
     }

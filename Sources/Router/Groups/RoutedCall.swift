@@ -29,8 +29,6 @@ final class RoutedCall {
     private var obstacle: String?
     private var isWaitingForMove = false
     private var sent: ClientCall?
-    /// As `ShardKey.unknown`.
-    var searchesShards = false
 
     init(
         _ call: any ServiceCall, _ request: any RoutedRequest, _ routing: CallRouting, byteCount: Int, _ router: Router,
@@ -194,7 +192,9 @@ final class RoutedCall {
     }
 
     private func finish(with answer: ForwardedAnswer) {
-        if searchesShards, answer.hasCode(.notFound), let next = answer.hashRange.next, next > routing.hash {
+        if routing.shardNeed == .nextRange, answer.hasCode(.notFound), let next = answer.hashRange.next,
+            next > routing.hash
+        {
             (routing.hash, asksRegistry) = (next, false)
             return attempt()
         }

@@ -37,14 +37,16 @@ extension Router {
     ///
     /// After `UNAVAILABLE` or `DEADLINE_EXCEEDED` the call may have acted. Returns what cancels it.
     /// - Parameter keepsTime: false for a call that comes from outside, and has nothing to do with this node's group.
+    /// - Parameter searchesShards: as `ShardKey.unknown`.
     @discardableResult
     package func callGroup<Request: MethodRequest>(
         _ target: GroupTarget, _ request: Request, timeout: Nanoseconds?, keepsTime: Bool = true,
+        searchesShards: Bool = false,
         completion: @escaping (Result<Request.Answer, GRPCStatus>) -> Void
     ) -> () -> Void {
-        call(
-            request, by: routing(toLeaderOf: target, keepsTime: keepsTime), trace: nil, timeout: timeout,
-            completion: completion)
+        var routing = routing(toLeaderOf: target, keepsTime: keepsTime)
+        if searchesShards { routing.shardNeed = .nextRange }
+        return call(request, by: routing, trace: nil, timeout: timeout, completion: completion)
     }
 
     func routing(toLeaderOf target: GroupTarget, keepsTime: Bool) -> CallRouting {
@@ -100,21 +102,18 @@ extension Router {
         let typed = TypedRequest(request, route)
         let followsRow = routing == nil
         var routing = routing ?? CallRouting(typed.target)
-        var searchesShards = false
         if followsRow, !routing.namespace.isEmpty {
             if route.whenSpread != nil {
                 guard shards(of: routing.namespace)[0].range.isWhole else { return typed.serveSpread(call) }
                 routing.shardNeed = .wholeRange
             } else if let key = route.shardKey?(request) {
-                if case .hash(let hash) = key { routing.hash = hash } else { searchesShards = true }
+                if case .hash(let hash) = key { routing.hash = hash } else { routing.shardNeed = .nextRange }
             }
         }
         if route.method.node == .leader { routing.isForLeader = true }
         routing.needsAdmission = byteCount != nil
         routing.needsQuota = byteCount != nil && route.countsForQuota && !call.isRepeated
-        let routed = RoutedCall(call, typed, routing, byteCount: byteCount ?? 0, self, groups)
-        routed.searchesShards = searchesShards
-        routed.attempt()
+        RoutedCall(call, typed, routing, byteCount: byteCount ?? 0, self, groups).attempt()
     }
 
     func standing(of target: GroupTarget) -> NamespaceStanding {

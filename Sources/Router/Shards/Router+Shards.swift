@@ -43,10 +43,13 @@ extension Router {
     }
 
     /// Takes a client's call to the target, as `Route.whenSpread` may decide.
+    /// - Parameter byteCount: of a request that may be large.
     @inline(never) @_semantics("optimize.sil.specialize.generic.never")
-    package func pass<Request: MethodRequest>(_ call: any ServiceCall, _ request: Request, to target: GroupTarget) {
+    package func pass<Request: MethodRequest>(
+        _ call: any ServiceCall, _ request: Request, to target: GroupTarget, byteCount: Int = 0
+    ) {
         guard let route = route(of: Request.self) else { invariantBroken("a call that has arrived has a route") }
-        routeToGroup(call, request, route, by: CallRouting(target), byteCount: 0)
+        routeToGroup(call, request, route, by: CallRouting(target), byteCount: byteCount)
     }
 
     /// Asks all shards at once, and fails as soon as one does. The answers are in order, and have each hash once, even during a split.

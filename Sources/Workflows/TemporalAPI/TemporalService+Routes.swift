@@ -32,7 +32,10 @@ extension TemporalService {
         serve(report: Self.respondWorkflowTaskCompleted, on: router).refuse = { [unowned router] in
             failWorkflowTask($0, $1, completion: $2, router)
         }
-        router.serve(failRefusedTask)
+        router.serve(failRefusedTask).shardKey = { passed in
+            let request = try? Temporal.RespondWorkflowTaskFailedRequest(decoding: passed.request)
+            return ShardKey(task: request?.taskToken ?? [], in: passed.namespaceName)
+        }
         router.serve(dispatcher.returnTask)
         registerPolls(on: router)
         router.rewriteTexts = { PublicCall.checks[$0]?.replacingNUL(in: $1) }
@@ -47,7 +50,9 @@ extension TemporalService {
     private func serve<Request: TaskReport>(
         report handler: @escaping (Self) -> (any ServiceCall, Request) -> Void, on router: Router
     ) -> Route<Request> {
-        serve(handler, on: router).findingNamespace(by: findNamespace(ofTask:_:_:))
+        let route = serve(handler, on: router)
+        route.shardKey = { ShardKey(task: $0.taskToken, in: $0.namespaceName) }
+        return route.findingNamespace(by: findNamespace(ofTask:_:_:))
     }
 
     /// Every node that a poll passes ends it if its worker has shut down there.

@@ -21,6 +21,17 @@ extension Temporal.RespondActivityTaskCanceledRequest: TaskReport {}
 extension Temporal.RespondNexusTaskCompletedRequest: TaskReport {}
 extension Temporal.RespondNexusTaskFailedRequest: TaskReport {}
 
+extension ShardKey {
+    init(task bytes: [UInt8], in namespace: String) {
+        if let token = try? TaskToken(decoding: bytes) {
+            // The token of a query has no run, and those of release 0.2.0 have no hash.
+            self = token.run == 0 ? .hash(token.check) : token.workflowHash == 0 ? .unknown : .hash(token.workflowHash)
+        } else {
+            self = .hash(TemporalToken(bytes).map { StableHash.workflow($0.workflowID, in: namespace) } ?? 0)
+        }
+    }
+}
+
 // Reading the task tokens that callers send. Nothing in a token is trusted: it only says where to look.
 extension TemporalService {
     /// Nil: the call fails.

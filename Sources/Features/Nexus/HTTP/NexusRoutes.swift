@@ -105,7 +105,7 @@ struct NexusRoutes {
                 do throws(JSONFailure) {
                     let outcome = try Self.outcome(kind, exchange.head, body)
                     exchange.audited?.request = .other
-                    propose(.init(token: token, outcome: outcome.bounded), in: reference.namespace, for: exchange)
+                    propose(.init(token: token, outcome: outcome.bounded), for: exchange)
                 } catch {
                     exchange.fail("BAD_REQUEST", "the body cannot be read: \(error)")
                 }
@@ -136,7 +136,7 @@ struct NexusRoutes {
         }
         // Only the group that has made the token is sure to have its key.
         let request = CompleteNexusOperationRequest(token: token, onlyChecksToken: true)
-        router.callGroup(.namespaceNumber(reference.namespace), request, timeout: patience, keepsTime: false) {
+        router.complete(request, timeout: patience, keepsTime: false) {
             result in
             switch result {
             case .success(let answer): body(reference, answer.callerNamespace)
@@ -164,11 +164,11 @@ struct NexusRoutes {
     }
 
     private func propose(
-        _ completion: ExecutionCommand.CompleteOperation, in namespace: Namespace.Number, for exchange: HTTPExchange
+        _ completion: ExecutionCommand.CompleteOperation, for exchange: HTTPExchange
     ) {
         guard isUndivided else {
             let request = CompleteNexusOperationRequest(token: completion.token, outcome: completion.outcome.encoded())
-            router.callGroup(.namespaceNumber(namespace), request, timeout: patience, keepsTime: false) { result in
+            router.complete(request, timeout: patience, keepsTime: false) { result in
                 if case .failure(let status) = result { exchange.fail(status) } else { exchange.answer(200) }
             }
             return

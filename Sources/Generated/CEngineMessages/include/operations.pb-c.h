@@ -293,10 +293,14 @@ struct  Raftoral__Engine__OperationReference
    */
   uint64_t run;
   char *request_id;
+  /*
+   * 0: the namespace was not spread
+   */
+  uint64_t workflow_hash;
 };
 #define RAFTORAL__ENGINE__OPERATION_REFERENCE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__operation_reference__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+    , 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__Engine__PendingCallback

@@ -166,7 +166,11 @@ typedef enum _Raftoral__ShardNeed {
   /*
    * all shards are asked, so the range must not change meanwhile. The call is safe to repeat
    */
-  RAFTORAL__SHARD_NEED__STEADY_RANGE = 2
+  RAFTORAL__SHARD_NEED__STEADY_RANGE = 2,
+  /*
+   * the hash is not known, so after NOT_FOUND the next shard is asked
+   */
+  RAFTORAL__SHARD_NEED__NEXT_RANGE = 3
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__SHARD_NEED)
 } Raftoral__ShardNeed;
 /*

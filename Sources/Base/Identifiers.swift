@@ -128,3 +128,17 @@ public let defaultNamespace = "default"
 
 /// The key in the data of `RegisterNamespace` whose value is the group that gets the namespace. It is not stored.
 package let namespaceGroupKey = "raftoral.group"
+
+extension [GroupID] {
+    /// Reads a value of `namespaceGroupKey`, such as `2` or `1,2,3`.
+    package init?(placement text: String) {
+        self = text.split(separator: ",", maxSplits: HashRange.shardCountMax, omittingEmptySubsequences: false)
+            .map { GroupID(UInt64($0) ?? 0) }
+        guard isPlacement else { return nil }
+    }
+
+    /// Whether each of these groups can have a shard of one namespace.
+    package var isPlacement: Bool {
+        count <= HashRange.shardCountMax && Set(self).subtracting([.membership]).count == count
+    }
+}

@@ -27,7 +27,7 @@ package final class Workflows: GroupService {
     private let deadlines: RunDeadlines
     private var jobs: [any GroupService]
     private var effectJobs: [any EffectJob] = []
-    private(set) weak var router: Router?
+    package private(set) weak var router: Router?
     package private(set) lazy var weakTarget = WeakTarget(self)
     /// Decides by the worker's deployment options whether a poll may enter its queue, and calls `poll` when it may.
     package var admitPoll:

@@ -58,9 +58,22 @@ package struct NamespaceCommand: ParsableCommand {
         var retention = TimeSpan.forever
         @Option(help: ArgumentHelp("The workflow group that gets the namespace. The default is 1.", valueName: "id"))
         var group: UInt64?
-        @Option(help: .private, transform: refuseSpreading) var groups: String?
+        @Option(
+            help: ArgumentHelp(
+                "Spread its workflows evenly over these groups, such as 1,2,3. The first one is its home.",
+                valueName: "ids"))
+        var groups: String?
         @OptionGroup var details: Details
         @OptionGroup(title: "Quotas and limits, for an admin of the whole cluster") var limits: NamespaceLimitOptions
+
+        func validate() throws {
+            guard let groups else { return }
+            guard group == nil else { throw ValidationError("Give either --group or --groups.") }
+            guard [GroupID](placement: groups) == nil else { return }
+            throw ValidationError(
+                "--groups has the numbers of up to \(HashRange.shardCountMax) different groups, such as 1,2,3, not '\(groups.escapingControls())'."
+            )
+        }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             var request = Temporal.RegisterNamespaceRequest(
@@ -68,6 +81,7 @@ package struct NamespaceCommand: ParsableCommand {
                 workflowExecutionRetentionPeriod: .init(seconds: retention.seconds), data: details.pairs,
                 historyArchivalState: details.archival, historyArchivalUri: details.archivalURI)
             if let group { request.data[namespaceGroupKey] = "\(group)" }
+            if let groups { request.data[namespaceGroupKey] = groups }
             try await client.write(request)
             do throws(ClientFailure) { try await client.set(limits, of: target.name) } catch {
                 throw ClientFailure(

@@ -308,6 +308,7 @@ extension ExecutionCommand.Deployment: RulesLevelCommand, RunlessCommand {
         if edit.record != old {
             try engine.requireRoom(for: edit.record, replacing: old)
             engine.keep(edit.record, as: name, in: engine.scope, &change)
+            engine.didChangeSettings(of: engine.scope, change)
         }
         return .routed(before: old?.routing ?? .init(), conflictToken: edit.record?.routing.conflictToken ?? [])
     }

@@ -61,6 +61,7 @@ extension ExecutionCommand {
         case .terminateStandaloneActivity(let command): type(of: command).requiredLevel
         case .deleteStandaloneActivity(let command): type(of: command).requiredLevel
         case .deployment(let command): type(of: command).requiredLevel
+        case .copySettings(let command): type(of: command).requiredLevel
         case .runOptions(let command): type(of: command).requiredLevel
         case .configureQueue(let command): type(of: command).requiredLevel
         case .admit(let command): type(of: command).requiredLevel
@@ -140,6 +141,7 @@ extension ExecutionCommand {
         case .terminateStandaloneActivity(let command): command.runTarget
         case .deleteStandaloneActivity(let command): command.runTarget
         case .deployment(let command): command.runTarget
+        case .copySettings(let command): command.runTarget
         case .runOptions(let command): command.runTarget
         case .configureQueue(let command): command.runTarget
         case .admit(let command): command.runTarget
@@ -219,6 +221,7 @@ extension ExecutionCommand {
         case .terminateStandaloneActivity(let command): command.needsNamespace
         case .deleteStandaloneActivity(let command): command.needsNamespace
         case .deployment(let command): command.needsNamespace
+        case .copySettings(let command): command.needsNamespace
         case .runOptions(let command): command.needsNamespace
         case .configureQueue(let command): command.needsNamespace
         case .admit(let command): command.needsNamespace
@@ -298,6 +301,7 @@ extension ExecutionCommand {
         case .terminateStandaloneActivity(let command): command.receivers(from: run)
         case .deleteStandaloneActivity(let command): command.receivers(from: run)
         case .deployment(let command): command.receivers(from: run)
+        case .copySettings(let command): command.receivers(from: run)
         case .runOptions(let command): command.receivers(from: run)
         case .configureQueue(let command): command.receivers(from: run)
         case .admit(let command): command.receivers(from: run)
@@ -377,6 +381,7 @@ extension ExecutionCommand {
         case .terminateStandaloneActivity(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .deleteStandaloneActivity(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .deployment(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .copySettings(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .runOptions(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .configureQueue(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .admit(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
@@ -456,6 +461,7 @@ extension ExecutionCommand {
         case .terminateStandaloneActivity(let command): command.expectedTasks
         case .deleteStandaloneActivity(let command): command.expectedTasks
         case .deployment(let command): command.expectedTasks
+        case .copySettings(let command): command.expectedTasks
         case .runOptions(let command): command.expectedTasks
         case .configureQueue(let command): command.expectedTasks
         case .admit(let command): command.expectedTasks
@@ -535,6 +541,7 @@ extension ExecutionCommand {
         case .terminateStandaloneActivity(let command): command.isStoredAtOnce
         case .deleteStandaloneActivity(let command): command.isStoredAtOnce
         case .deployment(let command): command.isStoredAtOnce
+        case .copySettings(let command): command.isStoredAtOnce
         case .runOptions(let command): command.isStoredAtOnce
         case .configureQueue(let command): command.isStoredAtOnce
         case .admit(let command): command.isStoredAtOnce
@@ -614,6 +621,7 @@ extension ExecutionCommand {
         case .terminateStandaloneActivity(let command): command.freesSpace
         case .deleteStandaloneActivity(let command): command.freesSpace
         case .deployment(let command): command.freesSpace
+        case .copySettings(let command): command.freesSpace
         case .runOptions(let command): command.freesSpace
         case .configureQueue(let command): command.freesSpace
         case .admit(let command): command.freesSpace
@@ -693,6 +701,7 @@ extension ExecutionCommand {
         case .terminateStandaloneActivity(let command): try command.apply(in: engine, &change)
         case .deleteStandaloneActivity(let command): try command.apply(in: engine, &change)
         case .deployment(let command): try command.apply(in: engine, &change)
+        case .copySettings(let command): try command.apply(in: engine, &change)
         case .runOptions(let command): try command.apply(in: engine, &change)
         case .configureQueue(let command): try command.apply(in: engine, &change)
         case .admit(let command): try command.apply(in: engine, &change)
@@ -794,8 +803,8 @@ extension ExecutionCommand {
     @inlinable package static func announceQuery(run: LogIndex = 0, queryID: String = "", query: [UInt8] = []) -> Self {
         .announceQuery(.init(run: run, queryID: queryID, query: query))
     }
-    @inlinable package static func registerNamespace(record: NamespaceRecord, groupID: GroupID = 0, highestKnown: UInt32 = 0) -> Self {
-        .registerNamespace(.init(record: record, groupID: groupID, highestKnown: highestKnown))
+    @inlinable package static func registerNamespace(record: NamespaceRecord, groupID: GroupID = 0, highestKnown: UInt32 = 0, shardGroupIDs: [GroupID] = []) -> Self {
+        .registerNamespace(.init(record: record, groupID: groupID, highestKnown: highestKnown, shardGroupIDs: shardGroupIDs))
     }
     @inlinable package static func updateNamespace(description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, deprecates: Bool = false, coldStorage: ColdStorage? = nil) -> Self {
         .updateNamespace(.init(description: description, ownerEmail: ownerEmail, data: data, retentionMilliseconds: retentionMilliseconds, deprecates: deprecates, coldStorage: coldStorage))
@@ -877,6 +886,9 @@ extension ExecutionCommand {
     }
     @inlinable package static func deployment(action: Deployment.Action? = nil, unpolledBuildIDs: [String] = []) -> Self {
         .deployment(.init(action: action, unpolledBuildIDs: unpolledBuildIDs))
+    }
+    @inlinable package static func copySettings(id: String = "", copyCount: UInt64 = 0, revision: Int64 = 0, isPartial: Bool = false, record: NamespaceRecord? = nil, deployments: [DeploymentRecord] = [], deletedDeployments: [String] = []) -> Self {
+        .copySettings(.init(id: id, copyCount: copyCount, revision: revision, isPartial: isPartial, record: record, deployments: deployments, deletedDeployments: deletedDeployments))
     }
     @inlinable package static func runOptions(request: Temporal.UpdateWorkflowExecutionOptionsRequest, firstRunID: String = "") -> Self {
         .runOptions(.init(request: request, firstRunID: firstRunID))

@@ -4,7 +4,9 @@ import RaftoralEngineMessages
 extension ExecutionCommand.RegisterNamespace: RulesLevelCommand, GroupCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard engine.group == .firstWorkflows else { throw .invalid("only group 1 registers namespaces") }
-        try engine.namespaces.register(record, in: groupID, above: highestKnown)
+        guard shardGroupIDs.count != 1, shardGroupIDs.isPlacement
+        else { throw .invalid("a namespace is spread over 2 to \(HashRange.shardCountMax) different groups") }
+        try engine.namespaces.register(record, in: groupID == 0 ? shardGroupIDs : [groupID], above: highestKnown)
         return .done
     }
 }
@@ -14,13 +16,16 @@ extension ExecutionCommand.UpdateNamespace: RulesLevelCommand, RunlessCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.namespaces.update(engine.scope, self, at: change.now)
+        engine.didChangeSettings(of: engine.scope, change)
         return .done
     }
 }
 
 extension ExecutionCommand.SearchAttributes: AnyLevelCommand, RunlessCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.applyToComponent(.searchAttributes(self), change)
+        let result = try engine.applyToComponent(.searchAttributes(self), change)
+        engine.didChangeSettings(of: engine.scope, change)
+        return result
     }
 }
 
@@ -32,6 +37,8 @@ extension ExecutionCommand.DeleteNamespace: AnyLevelCommand, RunlessCommand {
         guard engine.scope !== engine.namespaces.standard else { throw .undeletableDefault }
         guard self.id == engine.scope.record.id else { throw .namespaceNotFound(engine.scope.name) }
         try engine.endpoints.requireNoTarget(in: engine.scope.name)
+        // A split has halved the namespace since the call found it whole. Its deletion has to begin with the stub.
+        if let stub = engine.namespaces.stubs[number: engine.scope.number], stub.stubTask != .deletion { throw .moved }
         engine.drop([engine.scope], &change)
         return .done
     }

@@ -75,6 +75,8 @@ public final class Namespaces {
     package internal(set) var highestNumber: Namespace.Number = 0
     /// The namespaces that have changed since the last batch.
     var changed: Set<Namespace.Number> = []
+    /// Grows when the settings of a spread namespace change at its home. Not replicated.
+    package internal(set) var settingsChangeCount = 0
     /// False saves the leader from looking for limits whose runs are being counted. Not replicated.
     package var mayBeCounting = true
     /// The earliest time at which a namespace has runs to delete.
@@ -99,8 +101,10 @@ public final class Namespaces {
     /// The owned and the frozen ones, in the order of their numbers.
     package var held: [Namespace] { (Array(byNumber.values) + frozen.values).ordered { $0.number < $1.number } }
 
-    /// The records of those and the stubs, in the order of their numbers. In group 1 these are all namespaces of the cluster.
-    package var registered: [NamespaceRecord] { (held.map(\.record) + stubs.all).ordered { $0.number < $1.number } }
+    /// The stubs, and the records of those without one, in the order of their numbers. In group 1 these are all namespaces of the cluster.
+    package var registered: [NamespaceRecord] {
+        (held.map(\.record).filter { stubs[number: $0.number] == nil } + stubs.all).ordered { $0.number < $1.number }
+    }
 
     /// Only in group 1 does `unknown` mean that the cluster has no such namespace.
     package func standing(of name: String) -> NamespaceStanding {
@@ -157,12 +161,12 @@ public final class Namespaces {
         if !record.limits.isEmpty { limited.insert(namespace, at: place) }
     }
 
-    /// - Parameter group: 0 for this one.
-    func register(_ record: NamespaceRecord, in group: GroupID = 0, above known: Namespace.Number = 0)
+    /// - Parameter groups: those that get a shard; none if this group gets the whole namespace.
+    func register(_ record: NamespaceRecord, in groups: [GroupID] = [], above known: Namespace.Number = 0)
         throws(ExecutionRejection)
     {
         guard standing(of: record.name) == .unknown else { throw .namespaceExists(record.name) }
-        let count = byNumber.count + frozen.count + stubs.count
+        let count = byNumber.count + frozen.count + stubs.count { self[held: $0] == nil }
         guard count < Self.countMax, max(highestNumber, known) < RunSection.highestNamespace else {
             throw .precondition(
                 "the cluster has \(count) namespaces, which is all that it may have: delete one")
@@ -170,21 +174,27 @@ public final class Namespaces {
         var record = try Self.checked(record)
         highestNumber = max(highestNumber, known) + 1
         (record.number, record.queues, record.limits) = (highestNumber, [], [:])
-        (record.groupID, record.stubTask) = (group, group == 0 ? .nothing : .creation)
-        guard group == 0 else { return stubs.put(record) }
+        (record.groupID, record.stubTask) = (groups.first ?? 0, groups.isEmpty ? .nothing : .creation)
+        if groups.count > 1 {
+            (record.shardGroupIDs, record.awaitedGroupIDs) = (groups, groups.filter { $0 != .firstWorkflows })
+        }
+        if record.isStub { stubs.put(record) }
+        if groups.isEmpty || groups.contains(.firstWorkflows) { create(record, in: .firstWorkflows) }
+    }
+
+    private func create(_ stub: NamespaceRecord, in group: GroupID) {
+        var record = stub
+        (record.groupID, record.stubTask, record.shardGroupIDs, record.awaitedGroupIDs) = (0, .nothing, [], [])
+        record.hashRange = stub.firstShards.first { $0.group == group }?.range ?? .whole
         insert(Namespace(record))
         changed.insert(record.number)
     }
 
     /// Creates a namespace that group 1 has registered. A repetition must not bring back one that has been deleted or has moved.
-    func adopt(_ stub: NamespaceRecord) {
+    func adopt(_ stub: NamespaceRecord, in group: GroupID) {
         guard stub.number > highestNumber, stub.number <= RunSection.highestNamespace else { return }
         highestNumber = stub.number
-        guard standing(of: stub.name) == .unknown else { return }
-        var record = stub
-        (record.groupID, record.stubTask) = (0, .nothing)
-        insert(Namespace(record))
-        changed.insert(record.number)
+        if standing(of: stub.name) == .unknown { create(stub, in: group) }
     }
 
     func update(_ namespace: Namespace, _ update: ExecutionCommand.UpdateNamespace, at milliseconds: Int64)
@@ -204,7 +214,11 @@ public final class Namespaces {
             try record.changeColdStorage(to: update.coldStorage)
         }
         if update.retentionMilliseconds != 0 { record.retentionMilliseconds = max(0, update.retentionMilliseconds) }
-        namespace.record = try Self.checked(record)
+        replaceRecord(of: namespace, by: try Self.checked(record))
+    }
+
+    func replaceRecord(of namespace: Namespace, by record: NamespaceRecord) {
+        namespace.record = record
         namespace.exportsRuns = record.coldStorage?.isOn == true
         changed.insert(record.number)
         schedulePurge()
@@ -244,7 +258,8 @@ public final class Namespaces {
         if standard.isOwned {
             standard.record.id = id
             changed.insert(standard.number)
-        } else if var stub = stubs[number: 0] {
+        }
+        if var stub = stubs[number: 0] {
             stub.id = id
             stubs.put(stub)
         }

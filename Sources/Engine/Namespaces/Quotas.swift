@@ -12,6 +12,7 @@ extension ExecutionCommand.LimitNamespace: RunlessCommand {
         namespace.record.reportedByteCount = storedByteCount
         engine.namespaces.changed.insert(namespace.number)
         if !limits.isEmpty { engine.namespaces.didSetLimits(of: namespace) }
+        if !limits.isEmpty { engine.didChangeSettings(of: namespace, change) }
         return .done
     }
 }

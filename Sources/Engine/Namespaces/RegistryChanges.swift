@@ -13,18 +13,19 @@ extension ExecutionCommand.ChangeRegistry: GroupCommand {
             namespaces.stubs[number: named.number].flatMap { $0.id == named.id ? $0 : nil }
         }
         switch step {
-        case .adopt(let record)? where !isRegistry: namespaces.adopt(record)
+        case .adopt(let record)? where !isRegistry: namespaces.adopt(record, in: engine.group)
         case .copyEndpoints(let changes)? where !isRegistry: engine.endpoints.apply(changes)
         case .settleStub(let named)? where isRegistry:
-            if let found = stub(named), found.stubTask == .creation {
-                namespaces.stubs.put(found.stub(in: found.groupID))
+            if var found = stub(named), found.stubTask == .creation {
+                found.awaitedGroupIDs.removeAll { $0 == named.groupID }
+                namespaces.stubs.put(found.awaitedGroupIDs.isEmpty ? found.stub(in: found.groupID) : found)
             }
         case .doomStub(let named)? where isRegistry:
             guard named.number != 0 else { throw .undeletableDefault }
             guard var found = stub(named) else { throw .namespaceNotFound(named.name) }
             // A creation that is on its way could arrive after the deletion.
-            guard found.stubTask != .creation else {
-                throw .unavailable("group \(found.groupID) has yet to create the namespace '\(found.name)': try again")
+            if let group = found.creatingGroups.first {
+                throw .unavailable("group \(group) has yet to create the namespace '\(found.name)': try again")
             }
             try engine.endpoints.requireNoTarget(in: found.name)
             found.stubTask = .deletion

@@ -57,6 +57,13 @@ extension QueueSettings {
         config.fairnessWeightOverrides.merge(request.setFairnessWeightOverrides) { $1 }
     }
 
+    /// Begins to count the runs if the limit is new. Each shard counts its own.
+    mutating func follow(_ old: QueueSettings?, in engine: ExecutionMachine, _ change: borrowing Change) {
+        countingIndex = old?.countingIndex ?? 0
+        guard kind == .admission, old?.isLimited != true || !attribute.isExactly(old?.attribute ?? "") else { return }
+        (countingIndex, engine.namespaces.mayBeCounting) = (change.index, true)
+    }
+
     fileprivate func precedes(_ kind: QueueKind, _ name: String) -> Bool {
         (self.kind.rawValue, UTF8Key(self.name)) < (kind.rawValue, UTF8Key(name))
     }
@@ -81,9 +88,8 @@ extension ExecutionCommand.ConfigureQueue: RulesLevelCommand, RunlessCommand {
         let old = engine.scope.settings(kind, name) ?? QueueSettings(kind: kind, name: name, config: .init())
         var new = old
         new.apply(self, at: change.now)
-        if new.kind == .admission, !old.isLimited || !new.attribute.isExactly(old.attribute) {
-            (new.countingIndex, engine.namespaces.mayBeCounting) = (change.index, true)
-        }
+        new.follow(old, in: engine, change)
+        engine.didChangeSettings(of: engine.scope, change)
         guard engine.rules.keepsLiftedLimits else { return try new.keep(in: engine, &change) }
         // The reasons of lifted limits never take the room of a setting, and never keep a limit from being lifted.
         do throws(ExecutionRejection) { return try new.keep(in: engine, forItsReason: new.hasReason, &change) } catch {

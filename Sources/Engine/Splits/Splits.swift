@@ -160,7 +160,7 @@ struct Splits {
         engine.drop(moved.compactMap { namespaces[held: $0.number] ?? namespaces[$0.name] }, &change)
         for record in moved {
             namespaces.highestNumber = max(namespaces.highestNumber, record.number)
-            if group == .firstWorkflows { namespaces.stubs.put(record.stub(in: plan)) }
+            if group == .firstWorkflows { namespaces.stubs.didGiveUp(record.hashRange, of: record, to: plan) }
         }
     }
 

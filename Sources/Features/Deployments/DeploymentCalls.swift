@@ -9,7 +9,7 @@ import RaftoralWorkflows
 
 struct DeploymentCalls {
     /// Worker deployments on a page of their list.
-    private static let pageCountMax = 100
+    static let pageCountMax = 100
 
     let workflows: Workflows
 
@@ -23,6 +23,7 @@ struct DeploymentCalls {
         router.serve(setManager)
         router.serve(createVersion)
         router.serve(importQueue)
+        router.serve(workflows.addVersionQueue)
         router.serve(describeVersion)
         router.serve(deleteVersion)
         router.serve(updateMetadata)
@@ -34,19 +35,28 @@ struct DeploymentCalls {
         _ action: ExecutionCommand.Deployment.Action, in namespace: String, for call: any ServiceCall,
         response: ((DeploymentRouting, [UInt8]) -> any WireMessage)? = nil
     ) {
-        let command = workflows.command(action, in: namespace)
-        guard let response else { return workflows.execute(command, in: namespace, for: call) }
-        workflows.execute(command, in: namespace, for: call) { result in
-            guard case .routed(let before, let token) = result else { return nil }
-            return response(before, token)
+        workflows.makeCommand(action, in: namespace, for: call) { command in
+            guard let response else { return workflows.changeSettings(command, in: namespace, for: call) }
+            workflows.changeSettings(command, in: namespace, for: call) { result in
+                guard case .routed(let before, let token) = result else { return nil }
+                return response(before, token)
+            }
         }
     }
 
-    private func description(_ record: DeploymentRecord) -> DeploymentDescription {
-        DeploymentDescription(
-            record: record,
-            runCounts: workflows.engine.namespaces[number: record.namespace]?.deployments?.runCounts ?? [:],
-            nowMilliseconds: workflows.group.milliseconds)
+    private func description(_ record: DeploymentRecord, _ survey: VersionSurvey) -> DeploymentDescription {
+        DeploymentDescription(record: record, survey: survey, nowMilliseconds: workflows.group.milliseconds)
+    }
+
+    /// As `read`, with the runs of all shards.
+    private func survey(
+        _ name: String, in namespace: String, for call: any ServiceCall,
+        _ body: @escaping (DeploymentRecord?, VersionSurvey) -> Void
+    ) {
+        workflows.read(namespace, for: call) { home in
+            let record = home.deployments?[name]
+            workflows.survey(record == nil ? [] : [name], in: home, for: call) { body(record, $0) }
+        }
     }
 
     /// - Parameter body: gets nil if there is no such deployment.
@@ -67,11 +77,12 @@ struct DeploymentCalls {
 
     func describe(_ call: any ServiceCall, _ request: Temporal.DescribeWorkerDeploymentRequest) {
         guard call.accept(unless: Validation.deployment(request.deploymentName)) else { return }
-        read(request.deploymentName, in: request.namespaceName, for: call) { record in
+        survey(request.deploymentName, in: request.namespaceName, for: call) { record, survey in
             guard let record else { return ExecutionRejection.noDeployment(request.deploymentName).fail(call) }
             call.respond(
                 Temporal.DescribeWorkerDeploymentResponse(
-                    conflictToken: record.routing.conflictToken, workerDeploymentInfo: description(record).info))
+                    conflictToken: record.routing.conflictToken, workerDeploymentInfo: description(record, survey).info)
+            )
         }
     }
 
@@ -84,9 +95,12 @@ struct DeploymentCalls {
             let page = rest.prefix(
                 request.pageSize > 0 ? min(Int(request.pageSize), Self.pageCountMax) : Self.pageCountMax)
             let last = page.count < rest.count ? page.last?.name ?? "" : ""
-            call.respond(
-                Temporal.ListWorkerDeploymentsResponse(
-                    nextPageToken: Array(last.utf8), workerDeployments: page.map { description($0).listed }))
+            workflows.survey(page.map(\.name), in: namespace, for: call) { survey in
+                call.respond(
+                    Temporal.ListWorkerDeploymentsResponse(
+                        nextPageToken: Array(last.utf8), workerDeployments: page.map { description($0, survey).listed })
+                )
+            }
         }
     }
 
@@ -189,11 +203,11 @@ struct DeploymentCalls {
 
     func describeVersion(_ call: any ServiceCall, _ request: Temporal.DescribeWorkerDeploymentVersionRequest) {
         guard let named = call.version(request.deploymentVersion, or: request.version) else { return }
-        read(named.deployment, in: request.namespaceName, for: call) { record in
+        survey(named.deployment, in: request.namespaceName, for: call) { record, survey in
             guard let record, let version = record.place(of: named.build).map({ record.versions[$0] }) else {
                 return ExecutionRejection.noVersion(named).fail(call)
             }
-            let info = description(record).info(of: version)
+            let info = description(record, survey).info(of: version)
             func respond(_ queues: [Temporal.DescribeWorkerDeploymentVersionResponse.VersionTaskQueue]) {
                 call.respond(
                     Temporal.DescribeWorkerDeploymentVersionResponse(
@@ -208,15 +222,20 @@ struct DeploymentCalls {
 
     func deleteVersion(_ call: any ServiceCall, _ asked: Temporal.DeleteWorkerDeploymentVersionRequest) {
         guard let named = call.version(asked.deploymentVersion, or: asked.version) else { return }
-        read(named.deployment, in: asked.namespaceName, for: call) { record in
+        survey(named.deployment, in: asked.namespaceName, for: call) { record, survey in
             // The entry refuses an active version, with a better reason.
             if let record, !record.isActive(named.build), let place = record.place(of: named.build),
-                workflows.mayHaveWorkers(record.versions[place], of: record)
+                workflows.mayHaveWorkers(record.versions[place], of: record) || survey.polled.contains(named)
             {
                 return call.fail(
                     .failedPrecondition,
                     "version '\(named.label)' cannot be deleted since it has active pollers, or the leader is too new to know: "
                         + "stop its workers, and try again after 5 minutes")
+            }
+            if let record, !record.isActive(named.build), record.place(of: named.build) != nil,
+                let refusal = survey.refusal(toDelete: named, skipsDrainage: asked.skipDrainage)
+            {
+                return refusal.code == .unavailable ? call.failAsUnavailableEverywhere(refusal.message) : call.fail(refusal)
             }
             var request = asked
             request.deploymentVersion = named.message

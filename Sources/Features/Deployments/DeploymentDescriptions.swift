@@ -11,7 +11,7 @@ struct DeploymentDescription {
     private static let upgradeMillisecondsMax: Int64 = 5_000
 
     let record: DeploymentRecord
-    let runCounts: [VersionUse: Int]
+    let survey: VersionSurvey
     /// The drainage is always up to date.
     let nowMilliseconds: Int64
 
@@ -31,7 +31,7 @@ struct DeploymentDescription {
             name: record.name, versionSummaries: record.versions.reversed().map(summary),
             createTime: .at(record.createdMilliseconds), routingConfig: routingConfig,
             lastModifierIdentity: record.modifier, managerIdentity: record.routing.manager,
-            routingConfigUpdateState: .completed)
+            routingConfigUpdateState: survey.failure == nil ? .completed : .inProgress)
     }
 
     var listed: Temporal.ListWorkerDeploymentsResponse.WorkerDeploymentSummary {
@@ -45,27 +45,28 @@ struct DeploymentDescription {
 
     /// Temporal's server calls every version draining at first, and clients expect that of one with open workflows.
     private func isDraining(_ version: WorkerVersion, since milliseconds: Int64) -> Bool {
-        runCounts[VersionUse(version, isPinned: true)] != nil
-            || runCounts[VersionUse(version, isPinned: false)] != nil
+        survey.mayHavePinnedRuns(version)
+            || survey.runCounts[VersionUse(version, isPinned: false)] != nil
                 && nowMilliseconds &- milliseconds < Self.upgradeMillisecondsMax
     }
 
     private func summary(_ version: VersionRecord) -> Summary {
         let name = WorkerVersion(deployment: record.name, build: version.buildID)
+        let drainageMilliseconds = max(version.drainageMilliseconds, survey.drainageMilliseconds[name] ?? 0)
         let status: Temporal.WorkerDeploymentVersionStatus =
             if name == record.current {
                 .current
             } else if name == record.ramping {
                 .ramping
-            } else if version.drainageMilliseconds > 0 {
+            } else if drainageMilliseconds > 0 {
                 isDraining(name, since: version.deactivatedMilliseconds) ? .draining : .drained
             } else {
                 version.queues.isEmpty ? .created : .inactive
             }
         let drainage = Temporal.VersionDrainageInfo(
             status: status == .drained ? .drained : status == .draining ? .draining : .unspecified,
-            lastChangedTime: .at(version.drainageMilliseconds),
-            lastCheckedTime: .at(max(nowMilliseconds, version.drainageMilliseconds)))
+            lastChangedTime: .at(drainageMilliseconds),
+            lastCheckedTime: .at(max(nowMilliseconds, drainageMilliseconds)))
         return Summary(
             version: name.text, status: status, deploymentVersion: name.message,
             createTime: .at(version.createdMilliseconds), drainageStatus: drainage.status,

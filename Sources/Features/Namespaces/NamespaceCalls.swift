@@ -37,13 +37,19 @@ package struct NamespaceCalls: FeatureCalls {
         router.serve(calls.listNamespaces)
         router.serve(calls.registerNamespace(_:_:))
         router.serve(calls.updateNamespace)
-        workflows.serve(Temporal.DeprecateNamespaceRequest.self) { _ in .updateNamespace(deprecates: true) }
+        router.serve { (call, request: Temporal.DeprecateNamespaceRequest) in
+            workflows.changeSettings(.updateNamespace(deprecates: true), in: request.namespaceName, for: call)
+        }
         router.serve { [unowned router] (call, request: Temporal.DeleteNamespaceRequest) in
             calls.deleteNamespace(call, request, isClusterAdmin: router.caller(of: call, has: .admin, in: nil))
         }
         router.serve(QuotaCalls(workflows: workflows).setLimits)
         router.serve(QuotaCalls(workflows: workflows).getUsage)
         workflows.add(UsageWatch(workflows))
+        let copier = SettingsCopier(workflows)
+        router.serve(copier.sync)
+        router.serve(copier.fetch)
+        workflows.add(SettingsKeeper(workflows))
         router.serve(RegistryCopy(workflows: workflows).serve)
         if workflows.group.id == .firstWorkflows { workflows.add(RegistryKeeper(workflows, router)) }
     }
@@ -173,11 +179,11 @@ package struct NamespaceCalls: FeatureCalls {
 
     func registerNamespace(_ call: any ServiceCall, _ request: Temporal.RegisterNamespaceRequest) {
         guard call.accept(unless: rules.problem(request)) else { return }
-        remote.findGroup(request.data[namespaceGroupKey], for: call) { registerNamespace(request, in: $0, for: call) }
+        remote.findGroups(request.data[namespaceGroupKey], for: call) { registerNamespace(request, in: $0, for: call) }
     }
 
     private func registerNamespace(
-        _ request: Temporal.RegisterNamespaceRequest, in group: GroupID, for call: any ServiceCall
+        _ request: Temporal.RegisterNamespaceRequest, in groups: [GroupID], for call: any ServiceCall
     ) {
         var record = NamespaceRecord(
             name: request.namespace, id: node.makeRunID(), description: request.description,
@@ -188,7 +194,7 @@ package struct NamespaceCalls: FeatureCalls {
         let hasSeveralGroups = workflows.group.membership.hasSeveralGroups
         func register(_ cold: ColdStorage?) {
             record.coldBox = cold.map { .coldStorage($0) }
-            guard !hasSeveralGroups else { return remote.register(record, in: group, for: call) }
+            guard !hasSeveralGroups else { return remote.register(record, in: groups, for: call) }
             workflows.execute(.registerNamespace(record: record), in: defaultNamespace, for: call)
         }
         let hasColdStorage = request.historyArchivalState == .enabled || !request.historyArchivalUri.isEmpty
@@ -220,7 +226,7 @@ package struct NamespaceCalls: FeatureCalls {
             coldStores.prepare(config.historyArchivalState, uri: config.historyArchivalUri, for: namespace.record, call)
             { cold in
                 update.coldStorage = cold
-                workflows.execute(.updateNamespace(update), in: name, for: call) { _ in
+                workflows.changeSettings(.updateNamespace(update), in: name, for: call) { _ in
                     let now = description(of: (workflows.engine.namespaces[name] ?? namespace).record)
                     return Temporal.UpdateNamespaceResponse(
                         namespaceInfo: now.namespaceInfo, config: now.config, replicationConfig: now.replicationConfig)
@@ -232,8 +238,10 @@ package struct NamespaceCalls: FeatureCalls {
     func deleteNamespace(_ call: any ServiceCall, _ request: Temporal.DeleteNamespaceRequest, isClusterAdmin: Bool) {
         guard accept(name: request.namespace, id: request.namespaceID, call) else { return }
         workflows.read(for: call) { _ in
-            guard let record = find(name: request.namespace, id: request.namespaceID, for: call) else { return }
-            guard !isClusterAdmin else { return delete(record, for: call) }
+            guard let found = find(name: request.namespace, id: request.namespaceID, for: call) else { return }
+            // The stub stands for all shards, of which this group may have one.
+            let record = found.isStub ? found : workflows.engine.namespaces.stubs[number: found.number] ?? found
+            guard !isClusterAdmin, record.stubTask != .deletion else { return delete(record, for: call) }
             resolve(record, for: call) { whole in
                 // The admin of a namespace could register it again, without its limits.
                 guard !whole.limits.isEmpty else { return delete(record, for: call) }

@@ -16,7 +16,7 @@ struct QuotaCalls {
         workflows.read(request.namespaceName, for: call) { namespace in
             let command = ExecutionCommand.LimitNamespace(
                 limits: request.limits, storedByteCount: namespace.storedByteCount)
-            workflows.execute(.limitNamespace(command), in: namespace.name, for: call)
+            workflows.changeSettings(.limitNamespace(command), in: namespace.name, for: call)
         }
     }
 

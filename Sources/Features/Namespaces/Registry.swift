@@ -31,11 +31,30 @@ struct Registry {
         _ = router?.callGroup(.group(group), request, timeout: patience, completion: completion)
     }
 
+    /// Gives `completion` the answers of all groups, or the first failure.
+    func gather(
+        from groups: [GroupID], by send: (GroupID, @escaping Completion) -> Void,
+        completion: @escaping (Result<[SyncRegistryResponse], GRPCStatus>) -> Void
+    ) {
+        var (answers, waiter) = ([SyncRegistryResponse](), Optional(completion))
+        for group in groups {
+            send(group) { result in
+                switch result {
+                case .success(let answer): answers.append(answer)
+                case .failure(let status):
+                    waiter.take()?(
+                        .failure(GRPCStatus(status.code, "group \(group) does not answer: \(status.message)")))
+                }
+                if answers.count == groups.count { waiter.take()?(.success(answers)) }
+            }
+        }
+    }
+
     /// The records of the namespaces that these stubs stand for, as far as their groups answer.
     func records(of stubs: [NamespaceRecord], completion: @escaping ([Namespace.Number: NamespaceRecord]) -> Void) {
         guard !stubs.isEmpty else { return completion([:]) }
-        let homes = NamespaceHomes(workflows.group.membership)
-        let asked = Dictionary(grouping: stubs, by: homes.group(of:))
+        let places = NamespacePlaces(workflows.group.membership)
+        let asked = Dictionary(grouping: stubs, by: places.home(of:))
         var (found, openCount): ([Namespace.Number: NamespaceRecord], Int) = ([:], asked.count)
         for (group, stubs) in asked.ordered(by: { $0.key < $1.key }) {
             ask(group, SyncRegistryRequest(askedNumbers: stubs.map(\.number))) { result in
@@ -98,17 +117,31 @@ struct Registry {
     }
 }
 
-/// Where the committed splits have taken the namespaces. Unlike the map, this also finds the last group of a deleted one.
-struct NamespaceHomes {
-    private var moves: [Namespace.Number: GroupID] = [:]
+/// Where the committed splits have taken the shards of namespaces. Unlike the map, this also finds the last groups of a deleted one.
+struct NamespacePlaces {
+    private var places: [Namespace.Number: [(place: NamespacePlace, group: GroupID)]] = [:]
 
     init(_ membership: MembershipState) {
         for record in membership.groups where record.exists {
-            for place in record.namespaces { moves[place.number] = record.groupID }
+            for place in record.namespaces { places[place.number, default: []].append((place, record.groupID)) }
+        }
+        // Only the claims tell the other shards of a stub that a recovery has lost.
+        for claim in membership.claims {
+            for place in claim.namespaces where !place.hashRange.isWhole {
+                places[place.number, default: []].append((place, claim.groupID))
+            }
         }
     }
 
-    func group(of stub: NamespaceRecord) -> GroupID { max(stub.groupID, moves[stub.number] ?? stub.groupID) }
+    /// In the order of their ranges. A shard keeps its first hash, and moves only to a higher group.
+    func groups(of stub: NamespaceRecord) -> [GroupID] {
+        let later = (places[stub.number] ?? []).filter { stub.number == 0 || $0.place.id == stub.id }
+        let shards =
+            stub.firstShards.map { ($0.range.first, $0.group) } + later.map { ($0.place.hashRange.first, $0.group) }
+        return Dictionary(shards, uniquingKeysWith: max).ordered { $0.key < $1.key }.map(\.value)
+    }
+
+    func home(of stub: NamespaceRecord) -> GroupID { groups(of: stub).first ?? stub.groupID }
 }
 
 extension MembershipState {
@@ -116,7 +149,9 @@ extension MembershipState {
     var claimedStubs: [NamespaceRecord] {
         claims.filter { $0.groupID != .firstWorkflows }.flatMap { claim in
             claim.namespaces.map {
-                NamespaceRecord(number: $0.number, name: $0.name, id: $0.id, groupID: claim.groupID)
+                var stub = NamespaceRecord(number: $0.number, name: $0.name, id: $0.id, groupID: claim.groupID)
+                stub.hashRange = $0.hashRange
+                return stub
             }
         }
     }

@@ -5,7 +5,7 @@ import RaftoralMessages
 import RaftoralRouter
 import RaftoralWorkflows
 
-/// Answers the calls of `Registry` in the groups other than the first.
+/// Answers the calls of `Registry`. Group 1 gets them only about its shards of spread namespaces.
 struct RegistryCopy {
     let workflows: Workflows
 
@@ -22,8 +22,18 @@ struct RegistryCopy {
             guard !request.deletedID.isEmpty,
                 let doomed = engine.namespaces.all.first(where: { $0.record.id == request.deletedID })?.record
             else { return call.respond(report(.done)) }
-            LastCallbacks.deliver(of: doomed, workflows, for: call) {
+            let delete = {
                 workflows.execute(.deleteNamespace(id: doomed.id), in: doomed.name, for: call) { report($0) }
+            }
+            guard !request.deletesShard else { return delete() }
+            guard !doomed.hashRange.isWhole else {
+                return LastCallbacks.deliver(of: doomed, workflows, for: call, completion: delete)
+            }
+            let deliver = { LastCallbacks.deliver(of: doomed, workflows, for: call) { call.respond(report(.done)) } }
+            guard !doomed.isDeprecated else { return deliver() }
+            // No run with a callback may begin while the shard waits for the others.
+            workflows.group.propose(ExecutionCommand.updateNamespace(deprecates: true), in: doomed.name) {
+                if call.succeeded($0) != nil { deliver() }
             }
         }
     }

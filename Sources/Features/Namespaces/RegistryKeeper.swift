@@ -22,7 +22,7 @@ final class RegistryKeeper: GroupService {
         case namespace(id: String)
     }
 
-    /// What the leader knows of one other group.
+    /// What the leader knows of one group.
     private final class Peer {
         var running: Set<Work> = []
         /// This work has not brought agreement, and waits for the next regular scan.
@@ -33,7 +33,7 @@ final class RegistryKeeper: GroupService {
     private weak var workflows: Workflows?
     private weak var router: Router?
     private let group: any Group
-    private var peers: [GroupID: Peer] = [:]
+    private var peers: [GroupID: Peer] = [.firstWorkflows: Peer()]
     private var scanAt: Nanoseconds = 0
     private var revision = 0
 
@@ -56,22 +56,21 @@ final class RegistryKeeper: GroupService {
         guard group.isLeader, group.servesOwnGroup, group.node.phase != .stopped, let workflows else { return }
         let (registry, namespaces) = (Registry(workflows: workflows, router: router), workflows.engine.namespaces)
         revision = namespaces.stubs.revision
-        let (stubs, claimed, homes) = (
-            namespaces.stubs.all, group.membership.claimedStubs, NamespaceHomes(group.membership)
+        let (stubs, claimed, places) = (
+            namespaces.stubs.all, group.membership.claimedStubs, NamespacePlaces(group.membership)
         )
         for id in registry.otherGroups where group.membership.record(of: id)?.phase == .serving {
             let peer = peers[id] ?? Peer()
             peers[id] = peer
             compareEndpoints(of: id, peer, registry)
             // A group refuses the numbers that it has passed, so it gets them in order.
-            guard let stub = stubs.first(where: { $0.stubTask == .creation && $0.groupID == id }) else { continue }
-            run(.creation, in: id) { create(stub, registry, $0) }
+            guard let stub = stubs.first(where: { $0.creatingGroups.contains(id) }) else { continue }
+            run(.creation, in: id) { create(stub, in: id, registry, $0) }
         }
         let claimedIDs = Set(claimed.map(\.id))
         for stub in stubs where stub.number != 0 && stub.stubTask != .creation {
             guard stub.stubTask == .deletion || !claimedIDs.contains(stub.id) else { continue }
-            let home = homes.group(of: stub)
-            run(.namespace(id: stub.id), in: home) { removeIfGone(stub, from: home, registry, $0) }
+            run(.namespace(id: stub.id), in: places.home(of: stub)) { removeIfGone(stub, registry, $0) }
         }
         for claim in claimed where claim.number != 0 && !knows(claim) {
             run(.namespace(id: claim.id), in: claim.groupID) { restore(claim, registry, $0) }
@@ -113,36 +112,28 @@ final class RegistryKeeper: GroupService {
     }
 
     /// The first workflow of a new group may call an endpoint at once.
-    private func create(_ stub: NamespaceRecord, _ registry: Registry, _ completion: @escaping (Bool) -> Void) {
-        registry.copyEndpoints(to: stub.groupID) { [self] isEqual in
+    private func create(
+        _ stub: NamespaceRecord, in id: GroupID, _ registry: Registry, _ completion: @escaping (Bool) -> Void
+    ) {
+        registry.copyEndpoints(to: id) { [self] isEqual in
             guard isEqual else { return completion(false) }
-            registry.tell(stub.groupID, SyncRegistryRequest(.adopt(stub))) { [self] result in
+            registry.tell(id, SyncRegistryRequest(.adopt(stub))) { [self] result in
                 guard case .success = result else { return completion(false) }
-                propose(.settleStub(NamespaceRecord(number: stub.number, id: stub.id)), completion)
+                propose(.settleStub(NamespaceRecord(number: stub.number, id: stub.id, groupID: id)), completion)
             }
         }
     }
 
     /// The namespace is to be deleted, or no group claims it, as after a recovery that has lost its creation.
     private func removeIfGone(
-        _ stub: NamespaceRecord, from home: GroupID, _ registry: Registry, _ completion: @escaping (Bool) -> Void
+        _ stub: NamespaceRecord, _ registry: Registry, _ completion: @escaping (Bool) -> Void
     ) {
-        let request = SyncRegistryRequest(
-            deletedID: stub.stubTask == .deletion ? stub.id : "", askedNumbers: [stub.number])
-        registry.tell(home, request) { [self] result in
-            guard case .success(let answer) = result, !answer.namespaces.contains(where: { $0.id == stub.id }) else {
-                return completion(false)
-            }
-            // The namespace may have left by a split whose outcome this node has not heard yet.
-            let (membership, plan) = (group.membership, answer.planGroupID)
-            guard membership.groups.contains(where: { $0.groupID >= plan }),
-                membership.record(of: plan)?.phase != .planned,
-                NamespaceHomes(membership).group(of: stub) == home
-            else { return completion(false) }
+        NamespaceRemoval(stub, registry).run(deletes: stub.stubTask == .deletion) { [self] result in
+            guard case .success = result else { return completion(false) }
             if stub.stubTask != .deletion {
                 group.node.log(
                     .warning, "a group has lost a namespace: register it again",
-                    ["namespace": "\(stub.name)", "group": "\(home)"])
+                    ["namespace": "\(stub.name)", "group": "\(NamespacePlaces(group.membership).home(of: stub))"])
             }
             propose(.removeStub(stub), completion)
         }

@@ -8,7 +8,7 @@ import RaftoralRouter
 import RaftoralWorkflows
 
 /// Registers and deletes namespaces in a cluster with several groups. One entry of group 1 decides; the call then waits until
-/// `RegistryKeeper` has carried it to the namespace's group.
+/// `RegistryKeeper` has carried it to the namespace's groups.
 struct RemoteNamespaces {
     let registry: Registry
 
@@ -26,30 +26,28 @@ struct RemoteNamespaces {
         membership.claims.contains { $0.groupID != .firstWorkflows && $0.namespaces.contains(where: test) }
     }
 
-    /// Gives `body` the group that the request asks for, or fails the call.
-    func findGroup(_ text: String?, for call: any ServiceCall, _ body: @escaping (GroupID) -> Void) {
-        guard let text else { return body(.firstWorkflows) }
-        guard let number = UInt64(text), number > 0 else {
+    /// Gives `body` the groups that the request asks for, or fails the call.
+    func findGroups(_ text: String?, for call: any ServiceCall, _ body: @escaping ([GroupID]) -> Void) {
+        guard let text else { return body([.firstWorkflows]) }
+        guard let ids = [GroupID](placement: text) else {
             return call.fail(
-                .invalidArgument, "\(namespaceGroupKey) is the number of a workflow group, not '\(text.prefix(40))'")
+                .invalidArgument,
+                "\(namespaceGroupKey) is the number of a workflow group, or up to \(HashRange.shardCountMax) different ones "
+                    + "with commas between them, not '\(text.prefix(40))'")
         }
-        let (id, clock) = (GroupID(number), workflows.node.clock)
+        let clock = workflows.node.clock
+        let unknown = { ids.first { !membership.workflowGroups.contains($0) } }
         // The group may have been added at another node a moment ago.
         let end = clock.now + .milliseconds(workflows.node.limits.node.surveyMilliseconds)
-        hold(
-            call,
-            while: { membership.workflowGroups.contains(id) || clock.now >= end ? nil : "group \(id) is not known yet" }
-        ) {
-            guard membership.workflowGroups.contains(id) else {
-                return call.fail(
-                    .failedPrecondition,
-                    "the cluster has no group \(id): 'raftoral group list' shows the groups, 'group add' adds one")
-            }
-            body(id)
+        hold(call, while: { clock.now >= end ? nil : unknown().map { "group \($0) is not known yet" } }) {
+            guard let id = unknown() else { return body(ids) }
+            call.fail(
+                .failedPrecondition,
+                "the cluster has no group \(id): 'raftoral group list' shows the groups, 'group add' adds one")
         }
     }
 
-    func register(_ record: NamespaceRecord, in group: GroupID, for call: any ServiceCall) {
+    func register(_ record: NamespaceRecord, in groups: [GroupID], for call: any ServiceCall) {
         // A recovered group 1 may have forgotten the namespace. A second one of its name would hide it.
         let obstacle: () -> String? = {
             namespaces.standing(of: record.name) == .unknown && isClaimed { $0.name.isExactly(record.name) }
@@ -57,18 +55,29 @@ struct RemoteNamespaces {
                 : nil
         }
         hold(call, while: obstacle) {
-            guard group != .firstWorkflows else { return propose(.init(record: record), for: call) }
+            let others = groups.filter { $0 != .firstWorkflows }
+            guard let other = others.first else { return propose(.init(record: record), for: call) }
             // A group that is down must not leave the name taken.
-            registry.ask(group, SyncRegistryRequest()) { result in
+            registry.gather(from: others, by: { registry.ask($0, SyncRegistryRequest(), completion: $1) }) { result in
                 switch result {
-                case .success(let answer):
-                    propose(.init(record: record, groupID: group, highestKnown: answer.highestNumber), for: call)
-                case .failure(let status):
-                    call.fail(
-                        .unavailable, "group \(group) does not answer, so nothing is registered: \(status.message)")
+                case .success(let answers):
+                    var command = ExecutionCommand.RegisterNamespace(
+                        record: record, highestKnown: answers.map(\.highestNumber).max() ?? 0)
+                    if groups.count > 1 { command.shardGroupIDs = groups } else { command.groupID = other }
+                    propose(command, for: call)
+                case .failure(let status): call.fail(.unavailable, "nothing is registered, because \(status.message)")
                 }
             }
         }
+    }
+
+    /// A group that lacks its shard, or whose shard is not in the map yet.
+    private func missingGroup(of stub: NamespaceRecord) -> GroupID? {
+        stub.creatingGroups.first
+            ?? stub.firstShards.first { shard in
+                shard.group != .firstWorkflows
+                    && !isClaimed { $0.id == stub.id && $0.hashRange.first == shard.range.first }
+            }?.group
     }
 
     private func propose(_ asked: ExecutionCommand.RegisterNamespace, for call: any ServiceCall) {
@@ -79,10 +88,10 @@ struct RemoteNamespaces {
             guard call.succeeded(result) != nil else { return }
             let obstacle: () -> String? = {
                 guard let stub = namespaces.stubs[name], stub.id == id,
-                    stub.stubTask == .creation || !isClaimed(where: { $0.id == id })
+                    let group = missingGroup(of: stub)
                 else { return nil }
                 return
-                    "the namespace '\(name)' is registered, and can be used as soon as groups 0 and \(stub.groupID) have leaders"
+                    "the namespace '\(name)' is registered, and can be used as soon as groups 0 and \(group) have leaders"
             }
             hold(call, while: obstacle) { call.respond([]) }
         }
@@ -90,17 +99,12 @@ struct RemoteNamespaces {
 
     /// `completion` does not run if the call fails.
     func delete(_ stub: NamespaceRecord, for call: any ServiceCall, completion: @escaping () -> Void) {
-        let home = NamespaceHomes(membership).group(of: stub)
+        let groups = NamespacePlaces(membership).groups(of: stub).map { "\($0)" }.joined(separator: " or ")
         guard namespaces.stubs[number: stub.number]?.id == stub.id else {
             // After a recovery, the registry has given its name or its number to another namespace.
-            return registry.tell(home, SyncRegistryRequest(deletedID: stub.id, askedNumbers: [stub.number])) { result in
+            return NamespaceRemoval(stub, registry).run(deletes: true) { result in
                 switch result {
-                case .success(let answer):
-                    if answer.namespaces.contains(where: { $0.id == stub.id }) {
-                        call.failAsMoved()
-                    } else {
-                        completion()
-                    }
+                case .success: completion()
                 case .failure(let status): call.fail(status)
                 }
             }
@@ -108,7 +112,7 @@ struct RemoteNamespaces {
         workflows.group.propose(ExecutionCommand.changeRegistry(.init(step: .doomStub(stub))), by: call.principal) {
             result in
             guard call.succeeded(result) != nil else { return }
-            let wait = "the namespace '\(stub.name)' is marked for deletion, which group \(home) has not finished yet"
+            let wait = "the namespace '\(stub.name)' is marked for deletion, which group \(groups) has not finished yet"
             hold(call, while: { namespaces.stubs[number: stub.number] == nil ? nil : wait }, then: completion)
         }
     }

@@ -70,7 +70,7 @@ package struct QueueCalls: FeatureCalls {
         let (kind, name): (QueueKind, String) = (
             request.taskQueueType == .activity ? .activity : .workflow, request.namespaceName
         )
-        workflows.execute(.configureQueue(kind: kind, request: request), in: name, for: call) { _ in
+        workflows.changeSettings(.configureQueue(kind: kind, request: request), in: name, for: call) { _ in
             let settings = workflows.engine.namespaces[name]?.settings(kind, request.taskQueue)
             return Temporal.UpdateTaskQueueConfigResponse(config: settings?.config ?? .init())
         }
@@ -97,7 +97,7 @@ package struct QueueCalls: FeatureCalls {
             request: .init(
                 taskQueue: limit.type + limit.taskQueue, updateQueueConcurrencyLimit: isPerKey ? nil : update),
             keyLimit: isPerKey ? update : nil, attribute: limit.attribute)
-        workflows.execute(.configureQueue(command), in: request.namespaceName, for: call)
+        workflows.changeSettings(.configureQueue(command), in: request.namespaceName, for: call)
     }
 
     func listLimits(_ call: any ServiceCall, _ request: ListLimitsRequest) {

@@ -37,7 +37,8 @@ extension VisibilityCalls {
             ?? untyped.map { "search attribute \($0) has no known type: give it one, such as Keyword" }
             ?? retyped.map { "search attribute \($0) is built in with another type: use another name" }
         guard call.accept(unless: problem) else { return }
-        workflows.execute(.searchAttributes(added: request.searchAttributes), in: request.namespaceName, for: call)
+        workflows.changeSettings(
+            .searchAttributes(added: request.searchAttributes), in: request.namespaceName, for: call)
     }
 
     func removeSearchAttributes(_ call: any ServiceCall, _ request: Temporal.RemoveSearchAttributesRequest) {
@@ -47,6 +48,7 @@ extension VisibilityCalls {
         if unregistered.count == request.searchAttributes.count {
             guard call.accept(unless: Self.problem(changing: unregistered)) else { return }
         }
-        workflows.execute(.searchAttributes(removed: request.searchAttributes), in: request.namespaceName, for: call)
+        workflows.changeSettings(
+            .searchAttributes(removed: request.searchAttributes), in: request.namespaceName, for: call)
     }
 }

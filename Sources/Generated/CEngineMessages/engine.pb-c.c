@@ -1195,6 +1195,51 @@ void   raftoral__engine__change_deployment__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__change_deployment__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__copy_settings__init
+                     (Raftoral__Engine__CopySettings         *message)
+{
+  static const Raftoral__Engine__CopySettings init_value = RAFTORAL__ENGINE__COPY_SETTINGS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__copy_settings__get_packed_size
+                     (const Raftoral__Engine__CopySettings *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__copy_settings__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__copy_settings__pack
+                     (const Raftoral__Engine__CopySettings *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__copy_settings__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__copy_settings__pack_to_buffer
+                     (const Raftoral__Engine__CopySettings *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__copy_settings__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__CopySettings *
+       raftoral__engine__copy_settings__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__CopySettings *)
+     protobuf_c_message_unpack (&raftoral__engine__copy_settings__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__copy_settings__free_unpacked
+                     (Raftoral__Engine__CopySettings *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__copy_settings__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__join_version__init
                      (Raftoral__Engine__JoinVersion         *message)
 {
@@ -4144,7 +4189,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[75] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[76] =
 {
   {
     "start",
@@ -5046,6 +5091,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "copy_settings",
+    330,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, copy_settings),
+    &raftoral__engine__copy_settings__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -5063,6 +5120,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   53,   /* field[53] = complete_operation */
   6,   /* field[6] = complete_workflow_task */
   37,   /* field[37] = configure_queue */
+  75,   /* field[75] = copy_settings */
   31,   /* field[31] = create_schedule */
   29,   /* field[29] = delete */
   51,   /* field[51] = delete_endpoint */
@@ -5124,7 +5182,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[15 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[16 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -5141,7 +5199,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 210, 71 },
   { 220, 73 },
   { 300, 74 },
-  { 0, 75 }
+  { 330, 75 },
+  { 0, 76 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -5151,10 +5210,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  75,
+  76,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  15,  raftoral__engine__execution_command__number_ranges,
+  16,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -6449,7 +6508,7 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__limits_entr
   (ProtobufCMessageInit) raftoral__engine__namespace_record__limits_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[19] =
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[23] =
 {
   {
     "number",
@@ -6679,9 +6738,59 @@ static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "shard_group_ids",
+    330,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__Engine__NamespaceRecord, n_shard_group_ids),
+    offsetof(Raftoral__Engine__NamespaceRecord, shard_group_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "awaited_group_ids",
+    331,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__Engine__NamespaceRecord, n_awaited_group_ids),
+    offsetof(Raftoral__Engine__NamespaceRecord, awaited_group_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "settings_revision",
+    332,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, settings_revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "copy_count",
+    333,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, copy_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__namespace_record__field_indices_by_name[] = {
+  20,   /* field[20] = awaited_group_ids */
   14,   /* field[14] = cold_storage */
+  22,   /* field[22] = copy_count */
   6,   /* field[6] = data */
   3,   /* field[3] = deprecated */
   4,   /* field[4] = description */
@@ -6699,9 +6808,11 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   12,   /* field[12] = reported_byte_count */
   7,   /* field[7] = retention_milliseconds */
   9,   /* field[9] = search_attributes */
+  21,   /* field[21] = settings_revision */
+  19,   /* field[19] = shard_group_ids */
   18,   /* field[18] = stub_task */
 };
-static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[6 + 1] =
+static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[7 + 1] =
 {
   { 1, 0 },
   { 170, 11 },
@@ -6709,7 +6820,8 @@ static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges
   { 200, 14 },
   { 210, 15 },
   { 220, 18 },
-  { 0, 19 }
+  { 330, 19 },
+  { 0, 23 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor =
 {
@@ -6719,10 +6831,10 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor 
   "Raftoral__Engine__NamespaceRecord",
   "raftoral.engine",
   sizeof(Raftoral__Engine__NamespaceRecord),
-  19,
+  23,
   raftoral__engine__namespace_record__field_descriptors,
   raftoral__engine__namespace_record__field_indices_by_name,
-  6,  raftoral__engine__namespace_record__number_ranges,
+  7,  raftoral__engine__namespace_record__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__namespace_record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -7675,6 +7787,122 @@ const ProtobufCMessageDescriptor raftoral__engine__change_deployment__descriptor
   raftoral__engine__change_deployment__field_indices_by_name,
   1,  raftoral__engine__change_deployment__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__change_deployment__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__copy_settings__field_descriptors[7] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__CopySettings, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "copy_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__CopySettings, copy_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revision",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__CopySettings, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_partial",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__CopySettings, is_partial),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "record",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__CopySettings, record),
+    &raftoral__engine__namespace_record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deployments",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__CopySettings, n_deployments),
+    offsetof(Raftoral__Engine__CopySettings, deployments),
+    &raftoral__engine__deployment_record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deleted_deployments",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__Engine__CopySettings, n_deleted_deployments),
+    offsetof(Raftoral__Engine__CopySettings, deleted_deployments),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__copy_settings__field_indices_by_name[] = {
+  1,   /* field[1] = copy_count */
+  6,   /* field[6] = deleted_deployments */
+  5,   /* field[5] = deployments */
+  0,   /* field[0] = id */
+  3,   /* field[3] = is_partial */
+  4,   /* field[4] = record */
+  2,   /* field[2] = revision */
+};
+static const ProtobufCIntRange raftoral__engine__copy_settings__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__copy_settings__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.CopySettings",
+  "CopySettings",
+  "Raftoral__Engine__CopySettings",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__CopySettings),
+  7,
+  raftoral__engine__copy_settings__field_descriptors,
+  raftoral__engine__copy_settings__field_indices_by_name,
+  1,  raftoral__engine__copy_settings__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__copy_settings__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__join_version__field_descriptors[3] =
@@ -8716,7 +8944,7 @@ const ProtobufCMessageDescriptor raftoral__engine__end_batch__descriptor =
   (ProtobufCMessageInit) raftoral__engine__end_batch__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__register_namespace__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__register_namespace__field_descriptors[4] =
 {
   {
     "record",
@@ -8754,16 +8982,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__register_namespace__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "shard_group_ids",
+    330,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__Engine__RegisterNamespace, n_shard_group_ids),
+    offsetof(Raftoral__Engine__RegisterNamespace, shard_group_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__register_namespace__field_indices_by_name[] = {
   1,   /* field[1] = group_id */
   2,   /* field[2] = highest_known */
   0,   /* field[0] = record */
+  3,   /* field[3] = shard_group_ids */
 };
-static const ProtobufCIntRange raftoral__engine__register_namespace__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__register_namespace__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 330, 3 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__register_namespace__descriptor =
 {
@@ -8773,10 +9015,10 @@ const ProtobufCMessageDescriptor raftoral__engine__register_namespace__descripto
   "Raftoral__Engine__RegisterNamespace",
   "raftoral.engine",
   sizeof(Raftoral__Engine__RegisterNamespace),
-  3,
+  4,
   raftoral__engine__register_namespace__field_descriptors,
   raftoral__engine__register_namespace__field_indices_by_name,
-  1,  raftoral__engine__register_namespace__number_ranges,
+  2,  raftoral__engine__register_namespace__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__register_namespace__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -187,6 +187,321 @@ void   raftoral__complete_nexus_operation_response__free_unpacked
   assert(message->base.descriptor == &raftoral__complete_nexus_operation_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__sync_shard_request__init
+                     (Raftoral__SyncShardRequest         *message)
+{
+  static const Raftoral__SyncShardRequest init_value = RAFTORAL__SYNC_SHARD_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__sync_shard_request__get_packed_size
+                     (const Raftoral__SyncShardRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__sync_shard_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__sync_shard_request__pack
+                     (const Raftoral__SyncShardRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__sync_shard_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__sync_shard_request__pack_to_buffer
+                     (const Raftoral__SyncShardRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__sync_shard_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SyncShardRequest *
+       raftoral__sync_shard_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SyncShardRequest *)
+     protobuf_c_message_unpack (&raftoral__sync_shard_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__sync_shard_request__free_unpacked
+                     (Raftoral__SyncShardRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__sync_shard_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__sync_shard_response__init
+                     (Raftoral__SyncShardResponse         *message)
+{
+  static const Raftoral__SyncShardResponse init_value = RAFTORAL__SYNC_SHARD_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__sync_shard_response__get_packed_size
+                     (const Raftoral__SyncShardResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__sync_shard_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__sync_shard_response__pack
+                     (const Raftoral__SyncShardResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__sync_shard_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__sync_shard_response__pack_to_buffer
+                     (const Raftoral__SyncShardResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__sync_shard_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SyncShardResponse *
+       raftoral__sync_shard_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SyncShardResponse *)
+     protobuf_c_message_unpack (&raftoral__sync_shard_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__sync_shard_response__free_unpacked
+                     (Raftoral__SyncShardResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__sync_shard_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__version_usage__init
+                     (Raftoral__VersionUsage         *message)
+{
+  static const Raftoral__VersionUsage init_value = RAFTORAL__VERSION_USAGE__INIT;
+  *message = init_value;
+}
+size_t raftoral__version_usage__get_packed_size
+                     (const Raftoral__VersionUsage *message)
+{
+  assert(message->base.descriptor == &raftoral__version_usage__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__version_usage__pack
+                     (const Raftoral__VersionUsage *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__version_usage__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__version_usage__pack_to_buffer
+                     (const Raftoral__VersionUsage *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__version_usage__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__VersionUsage *
+       raftoral__version_usage__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__VersionUsage *)
+     protobuf_c_message_unpack (&raftoral__version_usage__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__version_usage__free_unpacked
+                     (Raftoral__VersionUsage *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__version_usage__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__fetch_settings_request__init
+                     (Raftoral__FetchSettingsRequest         *message)
+{
+  static const Raftoral__FetchSettingsRequest init_value = RAFTORAL__FETCH_SETTINGS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__fetch_settings_request__get_packed_size
+                     (const Raftoral__FetchSettingsRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__fetch_settings_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__fetch_settings_request__pack
+                     (const Raftoral__FetchSettingsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__fetch_settings_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__fetch_settings_request__pack_to_buffer
+                     (const Raftoral__FetchSettingsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__fetch_settings_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__FetchSettingsRequest *
+       raftoral__fetch_settings_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__FetchSettingsRequest *)
+     protobuf_c_message_unpack (&raftoral__fetch_settings_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__fetch_settings_request__free_unpacked
+                     (Raftoral__FetchSettingsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__fetch_settings_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__fetch_settings_response__init
+                     (Raftoral__FetchSettingsResponse         *message)
+{
+  static const Raftoral__FetchSettingsResponse init_value = RAFTORAL__FETCH_SETTINGS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__fetch_settings_response__get_packed_size
+                     (const Raftoral__FetchSettingsResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__fetch_settings_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__fetch_settings_response__pack
+                     (const Raftoral__FetchSettingsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__fetch_settings_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__fetch_settings_response__pack_to_buffer
+                     (const Raftoral__FetchSettingsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__fetch_settings_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__FetchSettingsResponse *
+       raftoral__fetch_settings_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__FetchSettingsResponse *)
+     protobuf_c_message_unpack (&raftoral__fetch_settings_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__fetch_settings_response__free_unpacked
+                     (Raftoral__FetchSettingsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__fetch_settings_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__add_version_queue_request__init
+                     (Raftoral__AddVersionQueueRequest         *message)
+{
+  static const Raftoral__AddVersionQueueRequest init_value = RAFTORAL__ADD_VERSION_QUEUE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__add_version_queue_request__get_packed_size
+                     (const Raftoral__AddVersionQueueRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__add_version_queue_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__add_version_queue_request__pack
+                     (const Raftoral__AddVersionQueueRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__add_version_queue_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__add_version_queue_request__pack_to_buffer
+                     (const Raftoral__AddVersionQueueRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__add_version_queue_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__AddVersionQueueRequest *
+       raftoral__add_version_queue_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__AddVersionQueueRequest *)
+     protobuf_c_message_unpack (&raftoral__add_version_queue_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__add_version_queue_request__free_unpacked
+                     (Raftoral__AddVersionQueueRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__add_version_queue_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__add_version_queue_response__init
+                     (Raftoral__AddVersionQueueResponse         *message)
+{
+  static const Raftoral__AddVersionQueueResponse init_value = RAFTORAL__ADD_VERSION_QUEUE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__add_version_queue_response__get_packed_size
+                     (const Raftoral__AddVersionQueueResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__add_version_queue_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__add_version_queue_response__pack
+                     (const Raftoral__AddVersionQueueResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__add_version_queue_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__add_version_queue_response__pack_to_buffer
+                     (const Raftoral__AddVersionQueueResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__add_version_queue_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__AddVersionQueueResponse *
+       raftoral__add_version_queue_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__AddVersionQueueResponse *)
+     protobuf_c_message_unpack (&raftoral__add_version_queue_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__add_version_queue_response__free_unpacked
+                     (Raftoral__AddVersionQueueResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__add_version_queue_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__sync_registry_request__init
                      (Raftoral__SyncRegistryRequest         *message)
 {
@@ -6065,7 +6380,390 @@ const ProtobufCMessageDescriptor raftoral__complete_nexus_operation_response__de
   (ProtobufCMessageInit) raftoral__complete_nexus_operation_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__sync_registry_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__sync_shard_request__field_descriptors[3] =
+{
+  {
+    "shard_namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncShardRequest, shard_namespace),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revision",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncShardRequest, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deployments",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__SyncShardRequest, n_deployments),
+    offsetof(Raftoral__SyncShardRequest, deployments),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__sync_shard_request__field_indices_by_name[] = {
+  2,   /* field[2] = deployments */
+  1,   /* field[1] = revision */
+  0,   /* field[0] = shard_namespace */
+};
+static const ProtobufCIntRange raftoral__sync_shard_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__sync_shard_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SyncShardRequest",
+  "SyncShardRequest",
+  "Raftoral__SyncShardRequest",
+  "raftoral",
+  sizeof(Raftoral__SyncShardRequest),
+  3,
+  raftoral__sync_shard_request__field_descriptors,
+  raftoral__sync_shard_request__field_indices_by_name,
+  1,  raftoral__sync_shard_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__sync_shard_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__sync_shard_response__field_descriptors[1] =
+{
+  {
+    "versions",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__SyncShardResponse, n_versions),
+    offsetof(Raftoral__SyncShardResponse, versions),
+    &raftoral__version_usage__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__sync_shard_response__field_indices_by_name[] = {
+  0,   /* field[0] = versions */
+};
+static const ProtobufCIntRange raftoral__sync_shard_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__sync_shard_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SyncShardResponse",
+  "SyncShardResponse",
+  "Raftoral__SyncShardResponse",
+  "raftoral",
+  sizeof(Raftoral__SyncShardResponse),
+  1,
+  raftoral__sync_shard_response__field_descriptors,
+  raftoral__sync_shard_response__field_indices_by_name,
+  1,  raftoral__sync_shard_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__sync_shard_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__version_usage__field_descriptors[5] =
+{
+  {
+    "version",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__VersionUsage, version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "pinned_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__VersionUsage, pinned_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unpinned_count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__VersionUsage, unpinned_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "drainage_milliseconds",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__VersionUsage, drainage_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "may_have_workers",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__VersionUsage, may_have_workers),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__version_usage__field_indices_by_name[] = {
+  3,   /* field[3] = drainage_milliseconds */
+  4,   /* field[4] = may_have_workers */
+  1,   /* field[1] = pinned_count */
+  2,   /* field[2] = unpinned_count */
+  0,   /* field[0] = version */
+};
+static const ProtobufCIntRange raftoral__version_usage__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__version_usage__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.VersionUsage",
+  "VersionUsage",
+  "Raftoral__VersionUsage",
+  "raftoral",
+  sizeof(Raftoral__VersionUsage),
+  5,
+  raftoral__version_usage__field_descriptors,
+  raftoral__version_usage__field_indices_by_name,
+  1,  raftoral__version_usage__number_ranges,
+  (ProtobufCMessageInit) raftoral__version_usage__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__fetch_settings_request__field_descriptors[3] =
+{
+  {
+    "shard_namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FetchSettingsRequest, shard_namespace),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "digests",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__FetchSettingsRequest, n_digests),
+    offsetof(Raftoral__FetchSettingsRequest, digests),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deployments",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__FetchSettingsRequest, n_deployments),
+    offsetof(Raftoral__FetchSettingsRequest, deployments),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__fetch_settings_request__field_indices_by_name[] = {
+  2,   /* field[2] = deployments */
+  1,   /* field[1] = digests */
+  0,   /* field[0] = shard_namespace */
+};
+static const ProtobufCIntRange raftoral__fetch_settings_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__fetch_settings_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.FetchSettingsRequest",
+  "FetchSettingsRequest",
+  "Raftoral__FetchSettingsRequest",
+  "raftoral",
+  sizeof(Raftoral__FetchSettingsRequest),
+  3,
+  raftoral__fetch_settings_request__field_descriptors,
+  raftoral__fetch_settings_request__field_indices_by_name,
+  1,  raftoral__fetch_settings_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__fetch_settings_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__fetch_settings_response__field_descriptors[1] =
+{
+  {
+    "changes",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FetchSettingsResponse, changes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__fetch_settings_response__field_indices_by_name[] = {
+  0,   /* field[0] = changes */
+};
+static const ProtobufCIntRange raftoral__fetch_settings_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__fetch_settings_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.FetchSettingsResponse",
+  "FetchSettingsResponse",
+  "Raftoral__FetchSettingsResponse",
+  "raftoral",
+  sizeof(Raftoral__FetchSettingsResponse),
+  1,
+  raftoral__fetch_settings_response__field_descriptors,
+  raftoral__fetch_settings_response__field_indices_by_name,
+  1,  raftoral__fetch_settings_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__fetch_settings_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__add_version_queue_request__field_descriptors[2] =
+{
+  {
+    "shard_namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__AddVersionQueueRequest, shard_namespace),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "join",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__AddVersionQueueRequest, join),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__add_version_queue_request__field_indices_by_name[] = {
+  1,   /* field[1] = join */
+  0,   /* field[0] = shard_namespace */
+};
+static const ProtobufCIntRange raftoral__add_version_queue_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__add_version_queue_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.AddVersionQueueRequest",
+  "AddVersionQueueRequest",
+  "Raftoral__AddVersionQueueRequest",
+  "raftoral",
+  sizeof(Raftoral__AddVersionQueueRequest),
+  2,
+  raftoral__add_version_queue_request__field_descriptors,
+  raftoral__add_version_queue_request__field_indices_by_name,
+  1,  raftoral__add_version_queue_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__add_version_queue_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__add_version_queue_response__field_descriptors[1] =
+{
+  {
+    "revision",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__AddVersionQueueResponse, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__add_version_queue_response__field_indices_by_name[] = {
+  0,   /* field[0] = revision */
+};
+static const ProtobufCIntRange raftoral__add_version_queue_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__add_version_queue_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.AddVersionQueueResponse",
+  "AddVersionQueueResponse",
+  "Raftoral__AddVersionQueueResponse",
+  "raftoral",
+  sizeof(Raftoral__AddVersionQueueResponse),
+  1,
+  raftoral__add_version_queue_response__field_descriptors,
+  raftoral__add_version_queue_response__field_indices_by_name,
+  1,  raftoral__add_version_queue_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__add_version_queue_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__sync_registry_request__field_descriptors[6] =
 {
   {
     "change",
@@ -6127,18 +6825,31 @@ static const ProtobufCFieldDescriptor raftoral__sync_registry_request__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "deletes_shard",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncRegistryRequest, deletes_shard),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__sync_registry_request__field_indices_by_name[] = {
   2,   /* field[2] = asked_numbers */
   0,   /* field[0] = change */
   3,   /* field[3] = compares_endpoints */
   1,   /* field[1] = deleted_id */
+  5,   /* field[5] = deletes_shard */
   4,   /* field[4] = endpoint_digest */
 };
 static const ProtobufCIntRange raftoral__sync_registry_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__sync_registry_request__descriptor =
 {
@@ -6148,7 +6859,7 @@ const ProtobufCMessageDescriptor raftoral__sync_registry_request__descriptor =
   "Raftoral__SyncRegistryRequest",
   "raftoral",
   sizeof(Raftoral__SyncRegistryRequest),
-  5,
+  6,
   raftoral__sync_registry_request__field_descriptors,
   raftoral__sync_registry_request__field_indices_by_name,
   1,  raftoral__sync_registry_request__number_ranges,
@@ -16336,7 +17047,7 @@ const ProtobufCEnumDescriptor raftoral__id_conflict__descriptor =
   raftoral__id_conflict__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[16] =
+static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[19] =
 {
   { "SendMessage", &raftoral__raft_message__descriptor, &raftoral__message_response__descriptor },
   { "Discover", &raftoral__discovery_request__descriptor, &raftoral__discovery_response__descriptor },
@@ -16352,13 +17063,18 @@ static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptor
   { "ReturnTask", &raftoral__return_task_request__descriptor, &raftoral__message_response__descriptor },
   { "FailRefusedTask", &raftoral__fail_refused_task_request__descriptor, &raftoral__message_response__descriptor },
   { "RunNexusTask", &raftoral__run_nexus_task_request__descriptor, &raftoral__run_nexus_task_response__descriptor },
+  { "SyncShard", &raftoral__sync_shard_request__descriptor, &raftoral__sync_shard_response__descriptor },
+  { "FetchSettings", &raftoral__fetch_settings_request__descriptor, &raftoral__fetch_settings_response__descriptor },
+  { "AddVersionQueue", &raftoral__add_version_queue_request__descriptor, &raftoral__add_version_queue_response__descriptor },
   { "CompleteNexusOperation", &raftoral__complete_nexus_operation_request__descriptor, &raftoral__complete_nexus_operation_response__descriptor },
   { "SyncRegistry", &raftoral__sync_registry_request__descriptor, &raftoral__sync_registry_response__descriptor },
 };
 const unsigned raftoral__raft_service__method_indices_by_name[] = {
-  14,        /* CompleteNexusOperation */
+  16,        /* AddVersionQueue */
+  17,        /* CompleteNexusOperation */
   1,        /* Discover */
   12,        /* FailRefusedTask */
+  15,        /* FetchSettings */
   10,        /* FindTask */
   8,        /* Forward */
   6,        /* Handshake */
@@ -16371,7 +17087,8 @@ const unsigned raftoral__raft_service__method_indices_by_name[] = {
   13,        /* RunNexusTask */
   0,        /* SendMessage */
   3,        /* StreamMessages */
-  15         /* SyncRegistry */
+  18,        /* SyncRegistry */
+  14         /* SyncShard */
 };
 const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
 {
@@ -16380,7 +17097,7 @@ const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
   "RaftService",
   "Raftoral__RaftService",
   "raftoral",
-  16,
+  19,
   raftoral__raft_service__method_descriptors,
   raftoral__raft_service__method_indices_by_name
 };
@@ -16496,13 +17213,37 @@ void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
   assert(service->descriptor == &raftoral__raft_service__descriptor);
   service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__raft_service__sync_shard(ProtobufCService *service,
+                                        const Raftoral__SyncShardRequest *input,
+                                        Raftoral__SyncShardResponse_Closure closure,
+                                        void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__raft_service__fetch_settings(ProtobufCService *service,
+                                            const Raftoral__FetchSettingsRequest *input,
+                                            Raftoral__FetchSettingsResponse_Closure closure,
+                                            void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 15, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__raft_service__add_version_queue(ProtobufCService *service,
+                                               const Raftoral__AddVersionQueueRequest *input,
+                                               Raftoral__AddVersionQueueResponse_Closure closure,
+                                               void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 16, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__raft_service__complete_nexus_operation(ProtobufCService *service,
                                                       const Raftoral__CompleteNexusOperationRequest *input,
                                                       Raftoral__CompleteNexusOperationResponse_Closure closure,
                                                       void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 17, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__sync_registry(ProtobufCService *service,
                                            const Raftoral__SyncRegistryRequest *input,
@@ -16510,7 +17251,7 @@ void raftoral__raft_service__sync_registry(ProtobufCService *service,
                                            void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 15, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 18, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                    Raftoral__RaftService_ServiceDestroy destroy)

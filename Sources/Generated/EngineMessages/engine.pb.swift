@@ -232,6 +232,8 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case deleteStandaloneActivity(ExecutionCommand.DeleteStandaloneActivity)
     /// Likewise.
     case deployment(ExecutionCommand.Deployment)
+    /// This one from protocol level 8 on.
+    case copySettings(ExecutionCommand.CopySettings)
     /// Likewise.
     case runOptions(ExecutionCommand.RunOptions)
     /// Likewise.
@@ -345,6 +347,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 72: self = .terminateStandaloneActivity(try FieldReader.present(raw.pointee.terminate_standalone_activity, "raftoral.engine.ExecutionCommand.terminate_standalone_activity"))
         case 73: self = .deleteStandaloneActivity(try FieldReader.present(raw.pointee.delete_standalone_activity, "raftoral.engine.ExecutionCommand.delete_standalone_activity"))
         case 60: self = .deployment(try FieldReader.present(raw.pointee.deployment, "raftoral.engine.ExecutionCommand.deployment"))
+        case 330: self = .copySettings(try FieldReader.present(raw.pointee.copy_settings, "raftoral.engine.ExecutionCommand.copy_settings"))
         case 61: self = .runOptions(try FieldReader.present(raw.pointee.run_options, "raftoral.engine.ExecutionCommand.run_options"))
         case 40: self = .configureQueue(try FieldReader.present(raw.pointee.configure_queue, "raftoral.engine.ExecutionCommand.configure_queue"))
         case 41: self = .admit(try FieldReader.present(raw.pointee.admit, "raftoral.engine.ExecutionCommand.admit"))
@@ -373,6 +376,7 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .copySettings(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(330, since: mark) }
         case .dropStrays(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(300, since: mark) }
         case .changeRegistry(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(220, since: mark) }
         case .endSplit(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(211, since: mark) }
@@ -1133,6 +1137,14 @@ public struct NamespaceRecord: ComparedByEncoding {
     public var expiredMilliseconds: Int64
     /// From protocol level 8 on.
     public var stubTask: StubTask
+    /// Of a stub whose namespace was created spread, in the order of their equal ranges.
+    public var shardGroupIDs: [GroupID]
+    /// Those of them that have yet to answer the creation.
+    public var awaitedGroupIDs: [GroupID]
+    /// Of a spread namespace: names the home's settings that this shard has.
+    public var settingsRevision: Int64
+    /// How often `CopySettings` has changed this shard.
+    public var copyCount: UInt64
     public var searchAttributes: [String: Temporal.IndexedValueType]
     /// In the order of their kinds and names.
     public var queues: [QueueSettings]
@@ -1148,7 +1160,7 @@ public struct NamespaceRecord: ComparedByEncoding {
     /// The store still has runs outside the range.
     public var hasStrays: Bool
 
-    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, stubTask: StubTask = .nothing, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], reportedByteCount: Int64 = 0, groupID: GroupID = 0, hashRange: HashRange = 0, hasStrays: Bool = false) {
+    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, stubTask: StubTask = .nothing, shardGroupIDs: [GroupID] = [], awaitedGroupIDs: [GroupID] = [], settingsRevision: Int64 = 0, copyCount: UInt64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], reportedByteCount: Int64 = 0, groupID: GroupID = 0, hashRange: HashRange = 0, hasStrays: Bool = false) {
         self.number = number
         self.name = name
         self.id = id
@@ -1160,6 +1172,10 @@ public struct NamespaceRecord: ComparedByEncoding {
         self.journal = journal
         self.expiredMilliseconds = expiredMilliseconds
         self.stubTask = stubTask
+        self.shardGroupIDs = shardGroupIDs
+        self.awaitedGroupIDs = awaitedGroupIDs
+        self.settingsRevision = settingsRevision
+        self.copyCount = copyCount
         self.searchAttributes = searchAttributes
         self.queues = queues
         self.coldBox = coldBox
@@ -1203,6 +1219,10 @@ extension NamespaceRecord: ProtobufMessage {
             journal: try FieldReader.message(raw.pointee.journal),
             expiredMilliseconds: raw.pointee.expired_milliseconds,
             stubTask: StubTask(rawValue: Int32(truncatingIfNeeded: raw.pointee.stub_task.rawValue)),
+            shardGroupIDs: try FieldReader.list(raw.pointee.n_shard_group_ids, raw.pointee.shard_group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.NamespaceRecord.shard_group_ids") },
+            awaitedGroupIDs: try FieldReader.list(raw.pointee.n_awaited_group_ids, raw.pointee.awaited_group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.NamespaceRecord.awaited_group_ids") },
+            settingsRevision: raw.pointee.settings_revision,
+            copyCount: raw.pointee.copy_count,
             searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.search_attributes"), Temporal.IndexedValueType(rawValue: Int32(truncatingIfNeeded: entry.pointee.value.rawValue))) },
             queues: try FieldReader.list(raw.pointee.n_queues, raw.pointee.queues) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.NamespaceRecord.queues") },
             coldBox: try ColdBox.load(raw),
@@ -1215,6 +1235,10 @@ extension NamespaceRecord: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.copyCount != 0 { writer.varint(333, UInt64(truncatingIfNeeded: self.copyCount)) }
+        if self.settingsRevision != 0 { writer.varint(332, UInt64(truncatingIfNeeded: self.settingsRevision)) }
+        if !self.awaitedGroupIDs.isEmpty { let mark = writer.count; for element in self.awaitedGroupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(331, since: mark) }
+        if !self.shardGroupIDs.isEmpty { let mark = writer.count; for element in self.shardGroupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(330, since: mark) }
         if self.stubTask.rawValue != 0 { writer.varint(220, UInt64(truncatingIfNeeded: self.stubTask.rawValue)) }
         if self.hasStrays { writer.varint(212, self.hasStrays ? 1 : 0) }
         if self.hashRange.rawValue != 0 { writer.varint(211, UInt64(truncatingIfNeeded: self.hashRange.rawValue)) }
@@ -1764,6 +1788,60 @@ extension ExecutionCommand.Deployment.Action {
     }
 }
 
+extension ExecutionCommand {
+    /// Gives a shard what it lacks of the settings of its home.
+    public struct CopySettings: Equatable, Sendable {
+        /// Of the namespace.
+        public var id: String
+        /// The entry has no effect unless the shard still has this count.
+        public var copyCount: UInt64
+        public var revision: Int64
+        /// More differs than fits into one entry.
+        public var isPartial: Bool
+        /// With only what all shards share; absent: that is unchanged.
+        public var record: Optional<NamespaceRecord>
+        public var deployments: [DeploymentRecord]
+        public var deletedDeployments: [String]
+
+        public init(id: String = "", copyCount: UInt64 = 0, revision: Int64 = 0, isPartial: Bool = false, record: NamespaceRecord? = nil, deployments: [DeploymentRecord] = [], deletedDeployments: [String] = []) {
+            self.id = id
+            self.copyCount = copyCount
+            self.revision = revision
+            self.isPartial = isPartial
+            self.record = record
+            self.deployments = deployments
+            self.deletedDeployments = deletedDeployments
+        }
+    }
+}
+
+extension ExecutionCommand.CopySettings: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__CopySettings
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__copy_settings__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            id: try FieldReader.text(raw.pointee.id, "raftoral.engine.CopySettings.id"),
+            copyCount: raw.pointee.copy_count,
+            revision: raw.pointee.revision,
+            isPartial: raw.pointee.is_partial != 0,
+            record: try FieldReader.message(raw.pointee.record),
+            deployments: try FieldReader.list(raw.pointee.n_deployments, raw.pointee.deployments) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.CopySettings.deployments") },
+            deletedDeployments: try FieldReader.list(raw.pointee.n_deleted_deployments, raw.pointee.deleted_deployments) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.CopySettings.deleted_deployments") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.deletedDeployments.reversed() { writer.text(7, element) }
+        for element in self.deployments.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.record { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if self.isPartial { writer.varint(4, self.isPartial ? 1 : 0) }
+        if self.revision != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.revision)) }
+        if self.copyCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.copyCount)) }
+        if !self.id.isEmpty { writer.text(1, self.id) }
+    }
+}
+
 /// A worker of the version polls the queue for the first time.
 public struct JoinVersion: ComparedByEncoding {
     public var version: String
@@ -2306,11 +2384,14 @@ extension ExecutionCommand {
         public var groupID: GroupID
         /// Of the numbers that other groups have, which a recovered group 1 may have forgotten.
         public var highestKnown: UInt32
+        /// In place of `group_id`: each of these groups gets a shard.
+        public var shardGroupIDs: [GroupID]
 
-        public init(record: NamespaceRecord, groupID: GroupID = 0, highestKnown: UInt32 = 0) {
+        public init(record: NamespaceRecord, groupID: GroupID = 0, highestKnown: UInt32 = 0, shardGroupIDs: [GroupID] = []) {
             self.record = record
             self.groupID = groupID
             self.highestKnown = highestKnown
+            self.shardGroupIDs = shardGroupIDs
         }
     }
 }
@@ -2323,11 +2404,13 @@ extension ExecutionCommand.RegisterNamespace: ProtobufMapped {
         self.init(
             record: try FieldReader.messageOrBlank(raw.pointee.record),
             groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.engine.RegisterNamespace.group_id"),
-            highestKnown: raw.pointee.highest_known)
+            highestKnown: raw.pointee.highest_known,
+            shardGroupIDs: try FieldReader.list(raw.pointee.n_shard_group_ids, raw.pointee.shard_group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.RegisterNamespace.shard_group_ids") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.shardGroupIDs.isEmpty { let mark = writer.count; for element in self.shardGroupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(330, since: mark) }
         if self.highestKnown != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.highestKnown)) }
         if self.groupID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
         do { let mark = writer.count; self.record.write(to: &writer); writer.header(1, since: mark) }
@@ -2352,7 +2435,7 @@ extension ExecutionCommand.ChangeRegistry {
         case adopt(NamespaceRecord)
         case copyEndpoints(EndpointChanges)
         /// In group 1. Of a stub that exists, only the number and the id count.
-        /// its group has answered.
+        /// the group that it names has answered.
         case settleStub(NamespaceRecord)
         /// Its group is to delete the namespace.
         case doomStub(NamespaceRecord)

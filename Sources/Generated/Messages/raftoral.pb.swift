@@ -327,6 +327,275 @@ extension CompleteNexusOperationResponse: ProtobufMessage {
     }
 }
 
+public struct SyncShardRequest: WireMessage {
+    public var shardNamespace: String
+    /// Of the home's settings.
+    public var revision: Int64
+    /// Whose versions the shard reports.
+    public var deployments: [String]
+
+    public init(shardNamespace: String = "", revision: Int64 = 0, deployments: [String] = []) {
+        self.shardNamespace = shardNamespace
+        self.revision = revision
+        self.deployments = deployments
+    }
+}
+
+extension SyncShardRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__SyncShardRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__sync_shard_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SyncShardRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__sync_shard_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            shardNamespace: try FieldReader.text(raw.pointee.shard_namespace, "raftoral.SyncShardRequest.shard_namespace"),
+            revision: raw.pointee.revision,
+            deployments: try FieldReader.list(raw.pointee.n_deployments, raw.pointee.deployments) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.SyncShardRequest.deployments") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.deployments.reversed() { writer.text(3, element) }
+        if self.revision != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.revision)) }
+        if !self.shardNamespace.isEmpty { writer.text(1, self.shardNamespace) }
+    }
+}
+
+public struct SyncShardResponse: WireMessage {
+    public var versions: [VersionUsage]
+
+    public init(versions: [VersionUsage] = []) {
+        self.versions = versions
+    }
+}
+
+extension SyncShardResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__SyncShardResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__sync_shard_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SyncShardResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__sync_shard_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            versions: try FieldReader.list(raw.pointee.n_versions, raw.pointee.versions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.SyncShardResponse.versions") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.versions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
+    }
+}
+
+/// Of one version in one shard.
+public struct VersionUsage: WireMessage {
+    public var version: String
+    public var pinnedCount: Int64
+    public var unpinnedCount: Int64
+    /// Rises whenever an inactive version gets its first pinned run, or loses its last.
+    public var drainageMilliseconds: Int64
+    public var mayHaveWorkers: Bool
+
+    public init(version: String = "", pinnedCount: Int64 = 0, unpinnedCount: Int64 = 0, drainageMilliseconds: Int64 = 0, mayHaveWorkers: Bool = false) {
+        self.version = version
+        self.pinnedCount = pinnedCount
+        self.unpinnedCount = unpinnedCount
+        self.drainageMilliseconds = drainageMilliseconds
+        self.mayHaveWorkers = mayHaveWorkers
+    }
+}
+
+extension VersionUsage: ProtobufMessage {
+    public typealias Raw = Raftoral__VersionUsage
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__version_usage__init(raw) }
+    public static var protobufName: StaticString { "raftoral.VersionUsage" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__version_usage__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            version: try FieldReader.text(raw.pointee.version, "raftoral.VersionUsage.version"),
+            pinnedCount: raw.pointee.pinned_count,
+            unpinnedCount: raw.pointee.unpinned_count,
+            drainageMilliseconds: raw.pointee.drainage_milliseconds,
+            mayHaveWorkers: raw.pointee.may_have_workers != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.mayHaveWorkers { writer.varint(5, self.mayHaveWorkers ? 1 : 0) }
+        if self.drainageMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.drainageMilliseconds)) }
+        if self.unpinnedCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.unpinnedCount)) }
+        if self.pinnedCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.pinnedCount)) }
+        if !self.version.isEmpty { writer.text(1, self.version) }
+    }
+}
+
+public struct FetchSettingsRequest: WireMessage {
+    public var shardNamespace: String
+    /// Of the settings that the shard has.
+    public var digests: [UInt64]
+    /// That it has.
+    public var deployments: [String]
+
+    public init(shardNamespace: String = "", digests: [UInt64] = [], deployments: [String] = []) {
+        self.shardNamespace = shardNamespace
+        self.digests = digests
+        self.deployments = deployments
+    }
+}
+
+extension FetchSettingsRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__FetchSettingsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__fetch_settings_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.FetchSettingsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__fetch_settings_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            shardNamespace: try FieldReader.text(raw.pointee.shard_namespace, "raftoral.FetchSettingsRequest.shard_namespace"),
+            digests: FieldReader.numbers(raw.pointee.n_digests, raw.pointee.digests),
+            deployments: try FieldReader.list(raw.pointee.n_deployments, raw.pointee.deployments) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.FetchSettingsRequest.deployments") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.deployments.reversed() { writer.text(3, element) }
+        if !self.digests.isEmpty { let mark = writer.count; for element in self.digests.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(2, since: mark) }
+        if !self.shardNamespace.isEmpty { writer.text(1, self.shardNamespace) }
+    }
+}
+
+public struct FetchSettingsResponse: WireMessage {
+    /// Raftoral.engine.ExecutionCommand with a CopySettings.
+    public var changes: [UInt8]
+
+    public init(changes: [UInt8] = []) {
+        self.changes = changes
+    }
+}
+
+extension FetchSettingsResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__FetchSettingsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__fetch_settings_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.FetchSettingsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__fetch_settings_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            changes: FieldReader.bytes(raw.pointee.changes))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.changes.isEmpty { writer.bytes(1, self.changes) }
+    }
+}
+
+public struct AddVersionQueueRequest: WireMessage {
+    public var shardNamespace: String
+    /// Raftoral.engine.JoinVersion.
+    public var join: [UInt8]
+
+    public init(shardNamespace: String = "", join: [UInt8] = []) {
+        self.shardNamespace = shardNamespace
+        self.join = join
+    }
+}
+
+extension AddVersionQueueRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__AddVersionQueueRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__add_version_queue_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.AddVersionQueueRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__add_version_queue_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            shardNamespace: try FieldReader.text(raw.pointee.shard_namespace, "raftoral.AddVersionQueueRequest.shard_namespace"),
+            join: FieldReader.bytes(raw.pointee.join))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.join.isEmpty { writer.bytes(2, self.join) }
+        if !self.shardNamespace.isEmpty { writer.text(1, self.shardNamespace) }
+    }
+}
+
+public struct AddVersionQueueResponse: WireMessage {
+    /// Of settings that have the queue.
+    public var revision: Int64
+
+    public init(revision: Int64 = 0) {
+        self.revision = revision
+    }
+}
+
+extension AddVersionQueueResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__AddVersionQueueResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__add_version_queue_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.AddVersionQueueResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__add_version_queue_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            revision: raw.pointee.revision)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.revision != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.revision)) }
+    }
+}
+
 public struct SyncRegistryRequest: WireMessage {
     /// Raftoral.engine.ExecutionCommand with a ChangeRegistry; empty: none.
     public var change: [UInt8]
@@ -337,13 +606,16 @@ public struct SyncRegistryRequest: WireMessage {
     public var comparesEndpoints: Bool
     /// Of group 1.
     public var endpointDigest: UInt64
+    /// Without it, `deleted_id` only has a shard of a spread namespace deliver its last callbacks.
+    public var deletesShard: Bool
 
-    public init(change: [UInt8] = [], deletedID: String = "", askedNumbers: [UInt32] = [], comparesEndpoints: Bool = false, endpointDigest: UInt64 = 0) {
+    public init(change: [UInt8] = [], deletedID: String = "", askedNumbers: [UInt32] = [], comparesEndpoints: Bool = false, endpointDigest: UInt64 = 0, deletesShard: Bool = false) {
         self.change = change
         self.deletedID = deletedID
         self.askedNumbers = askedNumbers
         self.comparesEndpoints = comparesEndpoints
         self.endpointDigest = endpointDigest
+        self.deletesShard = deletesShard
     }
 }
 
@@ -366,11 +638,13 @@ extension SyncRegistryRequest: ProtobufMessage {
             deletedID: try FieldReader.text(raw.pointee.deleted_id, "raftoral.SyncRegistryRequest.deleted_id"),
             askedNumbers: FieldReader.numbers(raw.pointee.n_asked_numbers, raw.pointee.asked_numbers),
             comparesEndpoints: raw.pointee.compares_endpoints != 0,
-            endpointDigest: raw.pointee.endpoint_digest)
+            endpointDigest: raw.pointee.endpoint_digest,
+            deletesShard: raw.pointee.deletes_shard != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.deletesShard { writer.varint(6, self.deletesShard ? 1 : 0) }
         if self.endpointDigest != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.endpointDigest)) }
         if self.comparesEndpoints { writer.varint(4, self.comparesEndpoints ? 1 : 0) }
         if !self.askedNumbers.isEmpty { let mark = writer.count; for element in self.askedNumbers.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(3, since: mark) }
@@ -6030,6 +6304,9 @@ public enum RaftServicePath {
     public static let returnTask = "/raftoral.RaftService/ReturnTask"
     public static let failRefusedTask = "/raftoral.RaftService/FailRefusedTask"
     public static let runNexusTask = "/raftoral.RaftService/RunNexusTask"
+    public static let syncShard = "/raftoral.RaftService/SyncShard"
+    public static let fetchSettings = "/raftoral.RaftService/FetchSettings"
+    public static let addVersionQueue = "/raftoral.RaftService/AddVersionQueue"
     public static let completeNexusOperation = "/raftoral.RaftService/CompleteNexusOperation"
     public static let syncRegistry = "/raftoral.RaftService/SyncRegistry"
 }
@@ -6098,6 +6375,21 @@ extension FailRefusedTaskRequest: MethodRequest {
 extension RunNexusTaskRequest: MethodRequest {
     package typealias Answer = RunNexusTaskResponse
     package static var methodPath: String { RaftServicePath.runNexusTask }
+}
+
+extension SyncShardRequest: MethodRequest {
+    package typealias Answer = SyncShardResponse
+    package static var methodPath: String { RaftServicePath.syncShard }
+}
+
+extension FetchSettingsRequest: MethodRequest {
+    package typealias Answer = FetchSettingsResponse
+    package static var methodPath: String { RaftServicePath.fetchSettings }
+}
+
+extension AddVersionQueueRequest: MethodRequest {
+    package typealias Answer = AddVersionQueueResponse
+    package static var methodPath: String { RaftServicePath.addVersionQueue }
 }
 
 extension CompleteNexusOperationRequest: MethodRequest {

@@ -58,6 +58,7 @@ typedef struct Raftoral__Engine__SlotLoan Raftoral__Engine__SlotLoan;
 typedef struct Raftoral__Engine__AdmitRun Raftoral__Engine__AdmitRun;
 typedef struct Raftoral__Engine__EndCount Raftoral__Engine__EndCount;
 typedef struct Raftoral__Engine__ChangeDeployment Raftoral__Engine__ChangeDeployment;
+typedef struct Raftoral__Engine__CopySettings Raftoral__Engine__CopySettings;
 typedef struct Raftoral__Engine__JoinVersion Raftoral__Engine__JoinVersion;
 typedef struct Raftoral__Engine__ChangeRunOptions Raftoral__Engine__ChangeRunOptions;
 typedef struct Raftoral__Engine__BatchJob Raftoral__Engine__BatchJob;
@@ -232,6 +233,7 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_TERMINATE_STANDALONE_ACTIVITY = 72,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_STANDALONE_ACTIVITY = 73,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DEPLOYMENT = 60,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_COPY_SETTINGS = 330,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RUN_OPTIONS = 61,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CONFIGURE_QUEUE = 40,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ADMIT = 41,
@@ -418,6 +420,10 @@ struct  Raftoral__Engine__ExecutionCommand
      * likewise
      */
     Raftoral__Engine__ChangeDeployment *deployment;
+    /*
+     * this one from protocol level 8 on
+     */
+    Raftoral__Engine__CopySettings *copy_settings;
     /*
      * likewise
      */
@@ -921,6 +927,24 @@ struct  Raftoral__Engine__NamespaceRecord
    * from protocol level 8 on
    */
   Raftoral__Engine__StubTask stub_task;
+  /*
+   * of a stub whose namespace was created spread, in the order of their equal ranges
+   */
+  size_t n_shard_group_ids;
+  uint64_t *shard_group_ids;
+  /*
+   * those of them that have yet to answer the creation
+   */
+  size_t n_awaited_group_ids;
+  uint64_t *awaited_group_ids;
+  /*
+   * of a spread namespace: names the home's settings that this shard has
+   */
+  int64_t settings_revision;
+  /*
+   * how often `CopySettings` has changed this shard
+   */
+  uint64_t copy_count;
   size_t n_search_attributes;
   Raftoral__Engine__NamespaceRecord__SearchAttributesEntry **search_attributes;
   /*
@@ -956,7 +980,7 @@ struct  Raftoral__Engine__NamespaceRecord
 };
 #define RAFTORAL__ENGINE__NAMESPACE_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__namespace_record__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_NOTHING, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, 0, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_NOTHING, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, 0, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
 
 
 /*
@@ -1198,6 +1222,39 @@ struct  Raftoral__Engine__ChangeDeployment
 #define RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__change_deployment__descriptor) \
     , 0,NULL, RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__ACTION__NOT_SET, {0} }
+
+
+/*
+ * Gives a shard what it lacks of the settings of its home.
+ */
+struct  Raftoral__Engine__CopySettings
+{
+  ProtobufCMessage base;
+  /*
+   * of the namespace
+   */
+  char *id;
+  /*
+   * the entry has no effect unless the shard still has this count
+   */
+  uint64_t copy_count;
+  int64_t revision;
+  /*
+   * more differs than fits into one entry
+   */
+  protobuf_c_boolean is_partial;
+  /*
+   * with only what all shards share; absent: that is unchanged
+   */
+  Raftoral__Engine__NamespaceRecord *record;
+  size_t n_deployments;
+  Raftoral__Engine__DeploymentRecord **deployments;
+  size_t n_deleted_deployments;
+  char **deleted_deployments;
+};
+#define RAFTORAL__ENGINE__COPY_SETTINGS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__copy_settings__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0,NULL }
 
 
 /*
@@ -1493,10 +1550,15 @@ struct  Raftoral__Engine__RegisterNamespace
    * of the numbers that other groups have, which a recovered group 1 may have forgotten
    */
   uint32_t highest_known;
+  /*
+   * in place of `group_id`: each of these groups gets a shard
+   */
+  size_t n_shard_group_ids;
+  uint64_t *shard_group_ids;
 };
 #define RAFTORAL__ENGINE__REGISTER_NAMESPACE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__register_namespace__descriptor) \
-    , NULL, 0, 0 }
+    , NULL, 0, 0, 0,NULL }
 
 
 typedef enum {
@@ -1530,7 +1592,7 @@ struct  Raftoral__Engine__ChangeRegistry
      * In group 1. Of a stub that exists, only the number and the id count.
      */
     /*
-     * its group has answered
+     * the group that it names has answered
      */
     Raftoral__Engine__NamespaceRecord *settle_stub;
     /*
@@ -3370,6 +3432,25 @@ Raftoral__Engine__ChangeDeployment *
 void   raftoral__engine__change_deployment__free_unpacked
                      (Raftoral__Engine__ChangeDeployment *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__CopySettings methods */
+void   raftoral__engine__copy_settings__init
+                     (Raftoral__Engine__CopySettings         *message);
+size_t raftoral__engine__copy_settings__get_packed_size
+                     (const Raftoral__Engine__CopySettings   *message);
+size_t raftoral__engine__copy_settings__pack
+                     (const Raftoral__Engine__CopySettings   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__copy_settings__pack_to_buffer
+                     (const Raftoral__Engine__CopySettings   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__CopySettings *
+       raftoral__engine__copy_settings__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__copy_settings__free_unpacked
+                     (Raftoral__Engine__CopySettings *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__JoinVersion methods */
 void   raftoral__engine__join_version__init
                      (Raftoral__Engine__JoinVersion         *message);
@@ -4706,6 +4787,9 @@ typedef void (*Raftoral__Engine__EndCount_Closure)
 typedef void (*Raftoral__Engine__ChangeDeployment_Closure)
                  (const Raftoral__Engine__ChangeDeployment *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__CopySettings_Closure)
+                 (const Raftoral__Engine__CopySettings *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__JoinVersion_Closure)
                  (const Raftoral__Engine__JoinVersion *message,
                   void *closure_data);
@@ -4953,6 +5037,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__slot_loan__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__admit_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__end_count__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__change_deployment__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__copy_settings__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__join_version__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__change_run_options__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor;

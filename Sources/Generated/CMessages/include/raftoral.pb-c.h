@@ -19,6 +19,13 @@ typedef struct Raftoral__RunNexusTaskRequest Raftoral__RunNexusTaskRequest;
 typedef struct Raftoral__RunNexusTaskResponse Raftoral__RunNexusTaskResponse;
 typedef struct Raftoral__CompleteNexusOperationRequest Raftoral__CompleteNexusOperationRequest;
 typedef struct Raftoral__CompleteNexusOperationResponse Raftoral__CompleteNexusOperationResponse;
+typedef struct Raftoral__SyncShardRequest Raftoral__SyncShardRequest;
+typedef struct Raftoral__SyncShardResponse Raftoral__SyncShardResponse;
+typedef struct Raftoral__VersionUsage Raftoral__VersionUsage;
+typedef struct Raftoral__FetchSettingsRequest Raftoral__FetchSettingsRequest;
+typedef struct Raftoral__FetchSettingsResponse Raftoral__FetchSettingsResponse;
+typedef struct Raftoral__AddVersionQueueRequest Raftoral__AddVersionQueueRequest;
+typedef struct Raftoral__AddVersionQueueResponse Raftoral__AddVersionQueueResponse;
 typedef struct Raftoral__SyncRegistryRequest Raftoral__SyncRegistryRequest;
 typedef struct Raftoral__SyncRegistryResponse Raftoral__SyncRegistryResponse;
 typedef struct Raftoral__SyncRegistryResponse__EndpointDigestsEntry Raftoral__SyncRegistryResponse__EndpointDigestsEntry;
@@ -346,6 +353,116 @@ struct  Raftoral__CompleteNexusOperationResponse
     , (char *)protobuf_c_empty_string }
 
 
+struct  Raftoral__SyncShardRequest
+{
+  ProtobufCMessage base;
+  char *shard_namespace;
+  /*
+   * of the home's settings
+   */
+  int64_t revision;
+  /*
+   * whose versions the shard reports
+   */
+  size_t n_deployments;
+  char **deployments;
+};
+#define RAFTORAL__SYNC_SHARD_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__sync_shard_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0,NULL }
+
+
+struct  Raftoral__SyncShardResponse
+{
+  ProtobufCMessage base;
+  size_t n_versions;
+  Raftoral__VersionUsage **versions;
+};
+#define RAFTORAL__SYNC_SHARD_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__sync_shard_response__descriptor) \
+    , 0,NULL }
+
+
+/*
+ * Of one version in one shard.
+ */
+struct  Raftoral__VersionUsage
+{
+  ProtobufCMessage base;
+  char *version;
+  int64_t pinned_count;
+  int64_t unpinned_count;
+  /*
+   * rises whenever an inactive version gets its first pinned run, or loses its last
+   */
+  int64_t drainage_milliseconds;
+  protobuf_c_boolean may_have_workers;
+};
+#define RAFTORAL__VERSION_USAGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__version_usage__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
+
+
+struct  Raftoral__FetchSettingsRequest
+{
+  ProtobufCMessage base;
+  char *shard_namespace;
+  /*
+   * of the settings that the shard has
+   */
+  size_t n_digests;
+  uint64_t *digests;
+  /*
+   * that it has
+   */
+  size_t n_deployments;
+  char **deployments;
+};
+#define RAFTORAL__FETCH_SETTINGS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__fetch_settings_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0,NULL, 0,NULL }
+
+
+struct  Raftoral__FetchSettingsResponse
+{
+  ProtobufCMessage base;
+  /*
+   * raftoral.engine.ExecutionCommand with a CopySettings
+   */
+  ProtobufCBinaryData changes;
+};
+#define RAFTORAL__FETCH_SETTINGS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__fetch_settings_response__descriptor) \
+    , {0,NULL} }
+
+
+struct  Raftoral__AddVersionQueueRequest
+{
+  ProtobufCMessage base;
+  char *shard_namespace;
+  /*
+   * raftoral.engine.JoinVersion
+   */
+  ProtobufCBinaryData join;
+};
+#define RAFTORAL__ADD_VERSION_QUEUE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__add_version_queue_request__descriptor) \
+    , (char *)protobuf_c_empty_string, {0,NULL} }
+
+
+struct  Raftoral__AddVersionQueueResponse
+{
+  ProtobufCMessage base;
+  /*
+   * of settings that have the queue
+   */
+  int64_t revision;
+};
+#define RAFTORAL__ADD_VERSION_QUEUE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__add_version_queue_response__descriptor) \
+    , 0 }
+
+
 struct  Raftoral__SyncRegistryRequest
 {
   ProtobufCMessage base;
@@ -367,10 +484,14 @@ struct  Raftoral__SyncRegistryRequest
    * of group 1
    */
   uint64_t endpoint_digest;
+  /*
+   * without it, `deleted_id` only has a shard of a spread namespace deliver its last callbacks
+   */
+  protobuf_c_boolean deletes_shard;
 };
 #define RAFTORAL__SYNC_REGISTRY_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__sync_registry_request__descriptor) \
-    , {0,NULL}, (char *)protobuf_c_empty_string, 0,NULL, 0, 0 }
+    , {0,NULL}, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0 }
 
 
 struct  Raftoral__SyncRegistryResponse__EndpointDigestsEntry
@@ -3271,6 +3392,139 @@ Raftoral__CompleteNexusOperationResponse *
 void   raftoral__complete_nexus_operation_response__free_unpacked
                      (Raftoral__CompleteNexusOperationResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__SyncShardRequest methods */
+void   raftoral__sync_shard_request__init
+                     (Raftoral__SyncShardRequest         *message);
+size_t raftoral__sync_shard_request__get_packed_size
+                     (const Raftoral__SyncShardRequest   *message);
+size_t raftoral__sync_shard_request__pack
+                     (const Raftoral__SyncShardRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__sync_shard_request__pack_to_buffer
+                     (const Raftoral__SyncShardRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SyncShardRequest *
+       raftoral__sync_shard_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__sync_shard_request__free_unpacked
+                     (Raftoral__SyncShardRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__SyncShardResponse methods */
+void   raftoral__sync_shard_response__init
+                     (Raftoral__SyncShardResponse         *message);
+size_t raftoral__sync_shard_response__get_packed_size
+                     (const Raftoral__SyncShardResponse   *message);
+size_t raftoral__sync_shard_response__pack
+                     (const Raftoral__SyncShardResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__sync_shard_response__pack_to_buffer
+                     (const Raftoral__SyncShardResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SyncShardResponse *
+       raftoral__sync_shard_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__sync_shard_response__free_unpacked
+                     (Raftoral__SyncShardResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__VersionUsage methods */
+void   raftoral__version_usage__init
+                     (Raftoral__VersionUsage         *message);
+size_t raftoral__version_usage__get_packed_size
+                     (const Raftoral__VersionUsage   *message);
+size_t raftoral__version_usage__pack
+                     (const Raftoral__VersionUsage   *message,
+                      uint8_t             *out);
+size_t raftoral__version_usage__pack_to_buffer
+                     (const Raftoral__VersionUsage   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__VersionUsage *
+       raftoral__version_usage__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__version_usage__free_unpacked
+                     (Raftoral__VersionUsage *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__FetchSettingsRequest methods */
+void   raftoral__fetch_settings_request__init
+                     (Raftoral__FetchSettingsRequest         *message);
+size_t raftoral__fetch_settings_request__get_packed_size
+                     (const Raftoral__FetchSettingsRequest   *message);
+size_t raftoral__fetch_settings_request__pack
+                     (const Raftoral__FetchSettingsRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__fetch_settings_request__pack_to_buffer
+                     (const Raftoral__FetchSettingsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__FetchSettingsRequest *
+       raftoral__fetch_settings_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__fetch_settings_request__free_unpacked
+                     (Raftoral__FetchSettingsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__FetchSettingsResponse methods */
+void   raftoral__fetch_settings_response__init
+                     (Raftoral__FetchSettingsResponse         *message);
+size_t raftoral__fetch_settings_response__get_packed_size
+                     (const Raftoral__FetchSettingsResponse   *message);
+size_t raftoral__fetch_settings_response__pack
+                     (const Raftoral__FetchSettingsResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__fetch_settings_response__pack_to_buffer
+                     (const Raftoral__FetchSettingsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__FetchSettingsResponse *
+       raftoral__fetch_settings_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__fetch_settings_response__free_unpacked
+                     (Raftoral__FetchSettingsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__AddVersionQueueRequest methods */
+void   raftoral__add_version_queue_request__init
+                     (Raftoral__AddVersionQueueRequest         *message);
+size_t raftoral__add_version_queue_request__get_packed_size
+                     (const Raftoral__AddVersionQueueRequest   *message);
+size_t raftoral__add_version_queue_request__pack
+                     (const Raftoral__AddVersionQueueRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__add_version_queue_request__pack_to_buffer
+                     (const Raftoral__AddVersionQueueRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__AddVersionQueueRequest *
+       raftoral__add_version_queue_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__add_version_queue_request__free_unpacked
+                     (Raftoral__AddVersionQueueRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__AddVersionQueueResponse methods */
+void   raftoral__add_version_queue_response__init
+                     (Raftoral__AddVersionQueueResponse         *message);
+size_t raftoral__add_version_queue_response__get_packed_size
+                     (const Raftoral__AddVersionQueueResponse   *message);
+size_t raftoral__add_version_queue_response__pack
+                     (const Raftoral__AddVersionQueueResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__add_version_queue_response__pack_to_buffer
+                     (const Raftoral__AddVersionQueueResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__AddVersionQueueResponse *
+       raftoral__add_version_queue_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__add_version_queue_response__free_unpacked
+                     (Raftoral__AddVersionQueueResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__SyncRegistryRequest methods */
 void   raftoral__sync_registry_request__init
                      (Raftoral__SyncRegistryRequest         *message);
@@ -5662,6 +5916,27 @@ typedef void (*Raftoral__CompleteNexusOperationRequest_Closure)
 typedef void (*Raftoral__CompleteNexusOperationResponse_Closure)
                  (const Raftoral__CompleteNexusOperationResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__SyncShardRequest_Closure)
+                 (const Raftoral__SyncShardRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__SyncShardResponse_Closure)
+                 (const Raftoral__SyncShardResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__VersionUsage_Closure)
+                 (const Raftoral__VersionUsage *message,
+                  void *closure_data);
+typedef void (*Raftoral__FetchSettingsRequest_Closure)
+                 (const Raftoral__FetchSettingsRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__FetchSettingsResponse_Closure)
+                 (const Raftoral__FetchSettingsResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__AddVersionQueueRequest_Closure)
+                 (const Raftoral__AddVersionQueueRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__AddVersionQueueResponse_Closure)
+                 (const Raftoral__AddVersionQueueResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__SyncRegistryRequest_Closure)
                  (const Raftoral__SyncRegistryRequest *message,
                   void *closure_data);
@@ -6118,6 +6393,18 @@ struct Raftoral__RaftService_Service
                          const Raftoral__RunNexusTaskRequest *input,
                          Raftoral__RunNexusTaskResponse_Closure closure,
                          void *closure_data);
+  void (*sync_shard)(Raftoral__RaftService_Service *service,
+                     const Raftoral__SyncShardRequest *input,
+                     Raftoral__SyncShardResponse_Closure closure,
+                     void *closure_data);
+  void (*fetch_settings)(Raftoral__RaftService_Service *service,
+                         const Raftoral__FetchSettingsRequest *input,
+                         Raftoral__FetchSettingsResponse_Closure closure,
+                         void *closure_data);
+  void (*add_version_queue)(Raftoral__RaftService_Service *service,
+                            const Raftoral__AddVersionQueueRequest *input,
+                            Raftoral__AddVersionQueueResponse_Closure closure,
+                            void *closure_data);
   void (*complete_nexus_operation)(Raftoral__RaftService_Service *service,
                                    const Raftoral__CompleteNexusOperationRequest *input,
                                    Raftoral__CompleteNexusOperationResponse_Closure closure,
@@ -6148,6 +6435,9 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
       function_prefix__ ## return_task,\
       function_prefix__ ## fail_refused_task,\
       function_prefix__ ## run_nexus_task,\
+      function_prefix__ ## sync_shard,\
+      function_prefix__ ## fetch_settings,\
+      function_prefix__ ## add_version_queue,\
       function_prefix__ ## complete_nexus_operation,\
       function_prefix__ ## sync_registry  }
 void raftoral__raft_service__send_message(ProtobufCService *service,
@@ -6206,6 +6496,18 @@ void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
                                             const Raftoral__RunNexusTaskRequest *input,
                                             Raftoral__RunNexusTaskResponse_Closure closure,
                                             void *closure_data);
+void raftoral__raft_service__sync_shard(ProtobufCService *service,
+                                        const Raftoral__SyncShardRequest *input,
+                                        Raftoral__SyncShardResponse_Closure closure,
+                                        void *closure_data);
+void raftoral__raft_service__fetch_settings(ProtobufCService *service,
+                                            const Raftoral__FetchSettingsRequest *input,
+                                            Raftoral__FetchSettingsResponse_Closure closure,
+                                            void *closure_data);
+void raftoral__raft_service__add_version_queue(ProtobufCService *service,
+                                               const Raftoral__AddVersionQueueRequest *input,
+                                               Raftoral__AddVersionQueueResponse_Closure closure,
+                                               void *closure_data);
 void raftoral__raft_service__complete_nexus_operation(ProtobufCService *service,
                                                       const Raftoral__CompleteNexusOperationRequest *input,
                                                       Raftoral__CompleteNexusOperationResponse_Closure closure,
@@ -6564,6 +6866,13 @@ extern const ProtobufCMessageDescriptor raftoral__run_nexus_task_request__descri
 extern const ProtobufCMessageDescriptor raftoral__run_nexus_task_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__complete_nexus_operation_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__complete_nexus_operation_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__sync_shard_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__sync_shard_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__version_usage__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__fetch_settings_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__fetch_settings_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__add_version_queue_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__add_version_queue_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__sync_registry_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__sync_registry_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__sync_registry_response__endpoint_digests_entry__descriptor;

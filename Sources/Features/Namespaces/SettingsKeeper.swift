@@ -1,0 +1,104 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralProtobuf
+import RaftoralRouter
+import RaftoralTransport
+import RaftoralWorkflows
+
+/// On the leader of a home: tells the shards the revision of its settings. So a shard gets a change whose call has ended early, or
+/// that it has lost in a recovery. A shard that has the revision adds no log entry.
+final class SettingsKeeper: GroupService {
+    /// Spread namespaces whose shards the leader of their home compares at the same time.
+    private static let comparedNamespaceCountMax = 32
+    private static let scanIntervalMilliseconds: UInt64 = 1_000
+    /// Only a recovery makes an equal copy differ.
+    private static let comparisonIntervalMilliseconds: UInt64 = 5_000
+
+    private weak var workflows: Workflows?
+    private var told: [Namespace.Number: (revision: Int64, dueAt: Nanoseconds)] = [:]
+    private var openCount = 0
+    private var scanAt: Nanoseconds = 0
+    private var changeCount = 0
+
+    init(_ workflows: Workflows) { self.workflows = workflows }
+
+    func tick() {
+        guard let workflows, workflows.group.isLeader, workflows.group.membership.hasSeveralGroups else { return }
+        let (now, namespaces) = (workflows.node.clock.now, workflows.engine.namespaces)
+        guard now >= scanAt || changeCount != namespaces.settingsChangeCount else { return }
+        (scanAt, changeCount) = (now + .milliseconds(Self.scanIntervalMilliseconds), namespaces.settingsChangeCount)
+        told = told.filter { namespaces[number: $0.key]?.record.settingsRevision == $0.value.revision }
+        let dueAt = { (home: Namespace) in self.told[home.number]?.dueAt ?? 0 }
+        let due = namespaces.all.filter { $0.isSpread && $0.isHome && dueAt($0) <= now }.ordered {
+            dueAt($0) < dueAt($1)
+        }
+        for home in due.prefix(Self.comparedNamespaceCountMax - openCount) { tell(home.record, workflows) }
+    }
+
+    private func tell(_ home: NamespaceRecord, _ workflows: Workflows) {
+        let clock = workflows.node.clock
+        told[home.number] = (home.settingsRevision, .max)
+        openCount += 1
+        workflows.syncShards(of: home, timeout: .milliseconds(Workflows.shardWaitMillisecondsMax)) {
+            [self] _, failure in
+            openCount -= 1
+            guard told[home.number]?.revision == home.settingsRevision else { return }
+            told[home.number]?.dueAt =
+                clock.now + .milliseconds(failure == nil ? Self.comparisonIntervalMilliseconds : 0)
+        }
+    }
+}
+
+extension Workflows {
+    /// How long the description of a worker deployment waits for a shard that does not answer.
+    static let shardWaitMillisecondsMax: UInt64 = 3_000
+
+    /// How long to wait for another group, so that the caller gets the reason of a failure before its deadline.
+    func patience(of call: (any ServiceCall)? = nil) -> Nanoseconds {
+        let left = call?.deadline.map { $0 - min($0, node.clock.now) } ?? .max
+        return max(1, min(left - left / 4, .milliseconds(node.limits.node.proposalTimeoutMilliseconds)))
+    }
+
+    /// Has all shards catch up with the home's settings. `completion` gets the answers, and why one is missing.
+    func syncShards(
+        of home: NamespaceRecord, reporting deployments: [String] = [], timeout: Nanoseconds,
+        completion: @escaping ([HashRange: SyncShardResponse], _ failure: String?) -> Void
+    ) {
+        guard let router else { return completion([:], CommandError.shuttingDown.status.message) }
+        let request = SyncShardRequest(
+            shardNamespace: home.name, revision: home.settingsRevision, deployments: deployments)
+        router.surveyShards(of: home.name, timeout: timeout, request: { _ in request }) { shards in
+            var (answers, failure): ([HashRange: SyncShardResponse], String?) = ([:], nil)
+            for shard in shards {
+                switch shard.answer {
+                case .success(let answer): answers[shard.range] = answer
+                case .failure(let status): failure = "group \(shard.group) does not answer (\(status.message))"
+                }
+            }
+            completion(answers, failure)
+        }
+    }
+
+    /// As `execute`, for a command that changes the settings of a namespace. The call returns when all shards have the change.
+    func changeSettings(
+        _ command: ExecutionCommand, in name: String, for call: any ServiceCall,
+        response: ((ExecutionResult) -> (any WireMessage)?)? = nil
+    ) {
+        let before = engine.namespaces[name]
+        dispatcher.propose(command, in: name, by: call.principal) { [self] outcome in
+            guard let result = call.succeeded(outcome) else { return }
+            let message = response?(result)
+            let respond = { response == nil ? call.respond([]) : call.respond(to: outcome) { _ in message } }
+            // A split may have frozen the namespace right after the entry.
+            guard let home = engine.namespaces[name] ?? before, home.isSpread else { return respond() }
+            syncShards(of: home.record, timeout: patience(of: call)) { _, failure in
+                guard let failure else { return respond() }
+                let reason = "namespace '\(name)' is changed, but \(failure): it gets the change when it is back"
+                call.failAsUnavailableEverywhere(reason)
+            }
+        }
+    }
+}

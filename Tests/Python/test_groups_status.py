@@ -61,10 +61,10 @@ def test_a_tenant_sees_only_its_own_namespaces_of_other_groups(processes, tmp_pa
     assert found["runningCount"] == 1 and "bank" not in str(found) and found["nodes"] == []
 
 
-@pytest.mark.parametrize("words", ["group split 1 --halve shop", "namespace create shop --groups 3"])
-def test_spreading_a_namespace_is_refused(processes, words):
-    code, _, err = processes.run(*words.split())
-    assert code == 64 and "cannot spread one namespace over several groups" in err, err
+@pytest.mark.parametrize("groups", ["1,1", "0,1", "1,", "one", "1,2 --group 1", ",".join(map(str, range(1, 66)))])
+def test_a_wrong_list_of_groups_is_refused(processes, groups):
+    code, _, err = processes.run("namespace", "create", "shop", "--groups", *groups.split())
+    assert code == 64 and "--groups" in err, err
 
 
 def test_the_namespace_of_a_shell_is_not_moved(program):

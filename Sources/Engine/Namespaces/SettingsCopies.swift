@@ -10,9 +10,18 @@ extension ExecutionMachine {
         namespaces.changed.insert(namespace.number)
         namespaces.settingsChangeCount += 1
     }
+
+    /// A recovery has lost the state that the other half began with, so an equal revision proves nothing.
+    func doubtSettings(of namespace: Namespace, _ change: borrowing Change) {
+        namespace.record.settingsRevision = Namespace.unknownRevision
+        didChangeSettings(of: namespace, change)
+        namespaces.changed.insert(namespace.number)
+    }
 }
 
 extension Namespace {
+    /// No home has this revision.
+    fileprivate static let unknownRevision: Int64 = -1
     /// The settings that one log entry copies to a shard, unless a single worker deployment or the rest of them is larger.
     static let copiedByteCountMax = 512 << 10
 
@@ -74,9 +83,6 @@ extension DeploymentRecord {
 }
 
 extension ExecutionCommand.CopySettings: RunlessCommand {
-    /// No home has this revision.
-    private static let partialRevision: Int64 = -1
-
     static var requiredLevel: UInt32 { Version.correctionsLevel }
     /// It may bring a shorter retention.
     var freesSpace: Bool { true }
@@ -94,7 +100,7 @@ extension ExecutionCommand.CopySettings: RunlessCommand {
         for name in deletedDeployments { engine.keep(nil, as: name, in: shard, &change) }
         for deployment in deployments { copy(deployment, in: engine, &change) }
         shard.record.copyCount &+= 1
-        shard.record.settingsRevision = isPartial ? Self.partialRevision : revision
+        shard.record.settingsRevision = isPartial ? Namespace.unknownRevision : revision
         engine.namespaces.changed.insert(shard.number)
         return .done
     }

@@ -136,6 +136,7 @@ struct Splits {
         for namespace in split.halved.compactMap({ namespaces[number: $0] }) {
             guard let (lower, upper) = namespace.range.halves else { invariantBroken("a frozen range does not change") }
             engine.strays.narrow(namespace, to: split.plan == group ? upper : lower, &change)
+            if group == .firstWorkflows { namespaces.stubs.didGiveUp(upper, of: namespace.record, to: split.plan) }
         }
     }
 
@@ -149,8 +150,13 @@ struct Splits {
             } else {
                 // Its creation is lost too. A repetition of that would bring back the upper half.
                 if let older = namespaces[record.name], older.number < record.number { engine.drop([older], &change) }
-                namespaces.adopt(record)
+                namespaces.adopt(record, in: group)
             }
+        }
+        for record in end.namespaces where halved.contains(record.number) {
+            guard let namespace = namespaces[number: record.number] else { continue }
+            engine.doubtSettings(of: namespace, change)
+            if group == .firstWorkflows { namespaces.stubs.didGiveUp(record.hashRange, of: record, to: end.plan) }
         }
         giveUp(end.namespaces.filter { !halved.contains($0.number) }, to: end.plan, &change)
     }

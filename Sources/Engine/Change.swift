@@ -35,6 +35,8 @@ struct Change {
     var lookup: Lookup?
     /// Below level 7: whether the oldest ended runs leave memory when another one ends.
     var evicts = true
+    /// The messages that the entry has made remote.
+    var messageCount: UInt32 = 0
     var effects: [ExecutionEffect] = []
     /// From level 7 on: the runs that the entry may deliver messages to. They were fetched for it.
     var receivers: Set<RunName> = []

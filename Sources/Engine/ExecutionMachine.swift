@@ -24,6 +24,7 @@ public final class ExecutionMachine {
     package private(set) lazy var weakTarget = WeakTarget(self)
     package var zones = TimeZones() { didSet { conditions = nil } }
     package let endpoints: NexusEndpoints
+    package let answers = StoredAnswers()
     package var deploymentChanges = DeploymentChanges()
     /// Nil once the group has nothing of release 0.1.0 in memory.
     public var formerRuns: (any FormerRuns)?
@@ -268,7 +269,7 @@ public final class ExecutionMachine {
             && namespaces.held.elementsEqual(other.namespaces.held, by: { $0.hasSameDeployments(as: $1) })
             && storedSettings == other.storedSettings && proposals == other.proposals
             && variables.hasSameState(as: other.variables) && zones == other.zones
-            && endpoints.hasSameState(as: other.endpoints)
+            && endpoints.hasSameState(as: other.endpoints) && answers.all == other.answers.all
             && components.elementsEqual(other.components, by: { $0.hasSameState(as: $1) })
     }
 

@@ -30,6 +30,8 @@ public enum ExecutionEffect: Equatable, Sendable {
     case admissionChanged(LogIndex)
     /// A run has changed that has Nexus operations or open callbacks to URLs, or has had operations until now.
     case nexusChanged(LogIndex)
+    /// A run has changed that has messages for other shards.
+    case hasRemoteMessages(LogIndex)
     /// A worker does not accept an update; nothing is left of it.
     indirect case updateRejected(LogIndex, updateID: String, failure: [UInt8])
     /// The update has broken its workflow task; nothing is left of it.
@@ -57,6 +59,7 @@ public enum ExecutionResult: Equatable, Sendable {
     indirect case runOptions(Temporal.WorkflowExecutionOptions)
     /// Of a worker deployment, with the token that it has now.
     indirect case routed(before: DeploymentRouting, conflictToken: [UInt8])
+    indirect case answered(MessageAnswer)
     case journal(ImportJournal)
     case imported(Arrival)
     /// This proposal was applied before; whoever waited for it has its answer from then.

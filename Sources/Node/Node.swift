@@ -25,6 +25,7 @@ public final class Node {
         Batches.self,
         Nexus.self,
         Schedules.self,
+        Messaging.self,
         WorkflowPauses.self,
         WorkflowResets.self,
         WorkflowUpdates.self,

@@ -94,7 +94,8 @@ extension ExecutionMachine {
     package var storedState: MachineState {
         MachineState(
             level: rules.level, highestNamespace: namespaces.highestNumber, newestForgotten: remembered.newestForgotten,
-            rewoundIndex: rewoundIndex, split: split, origins: origins, lacksDefault: namespaces.standard.isDeleted)
+            rewoundIndex: rewoundIndex, split: split, origins: origins, watermarkMilliseconds: answers.watermark,
+            lacksDefault: namespaces.standard.isDeleted)
     }
 
     // MARK: - Loading
@@ -104,6 +105,7 @@ extension ExecutionMachine {
     ) {
         rules = Rules(level: stored.level)
         rewoundIndex = stored.rewoundIndex
+        answers.watermark = stored.watermarkMilliseconds
         remembered.newestForgotten = stored.newestForgotten
         namespaces.restore(records, highestNumber: stored.highestNamespace, hasDefault: !stored.lacksDefault)
         (split, origins) = (stored.split, stored.origins)

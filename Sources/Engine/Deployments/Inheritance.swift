@@ -54,8 +54,10 @@ extension ExecutionMachine {
     func versioning(for start: ExecutionCommand.Start) throws(ExecutionRejection) -> RunVersioning? {
         guard start.parent != nil || !start.request.versioningOverride.isEmpty, rules.hasDeployments else { return nil }
         let queue = start.request.taskQueue.name
-        let inherited = start.parent.flatMap { cache[$0.run] }?
-            .version.inheritedVersioning(forRunOn: queue, withOneTime: rules.inheritsOneTimeOverrides)
+        let parent = start.parent.flatMap { scope.owns(id: $0.execution.workflowID) ? cache[$0.run] : nil }
+        let inherited =
+            start.inherited
+            ?? parent?.version.inheritedVersioning(forRunOn: queue, withOneTime: rules.inheritsOneTimeOverrides)
         guard let override = try scope.checked(start.request.versioningOverride, on: queue, pin: .unversioned) else {
             return inherited
         }

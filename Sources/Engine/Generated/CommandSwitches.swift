@@ -72,6 +72,9 @@ extension ExecutionCommand {
         case .reportTrouble(let command): type(of: command).requiredLevel
         case .expireRuns(let command): type(of: command).requiredLevel
         case .limitNamespace(let command): type(of: command).requiredLevel
+        case .receiveMessage(let command): type(of: command).requiredLevel
+        case .answerMessages(let command): type(of: command).requiredLevel
+        case .forgetAnswers(let command): type(of: command).requiredLevel
         case .importSchedule(let command): type(of: command).requiredLevel
         case .beginImport(let command): type(of: command).requiredLevel
         case .updateImport(let command): type(of: command).requiredLevel
@@ -152,6 +155,9 @@ extension ExecutionCommand {
         case .reportTrouble(let command): command.runTarget
         case .expireRuns(let command): command.runTarget
         case .limitNamespace(let command): command.runTarget
+        case .receiveMessage(let command): command.runTarget
+        case .answerMessages(let command): command.runTarget
+        case .forgetAnswers(let command): command.runTarget
         case .importSchedule(let command): command.runTarget
         case .beginImport(let command): command.runTarget
         case .updateImport(let command): command.runTarget
@@ -232,6 +238,9 @@ extension ExecutionCommand {
         case .reportTrouble(let command): command.needsNamespace
         case .expireRuns(let command): command.needsNamespace
         case .limitNamespace(let command): command.needsNamespace
+        case .receiveMessage(let command): command.needsNamespace
+        case .answerMessages(let command): command.needsNamespace
+        case .forgetAnswers(let command): command.needsNamespace
         case .importSchedule(let command): command.needsNamespace
         case .beginImport(let command): command.needsNamespace
         case .updateImport(let command): command.needsNamespace
@@ -312,6 +321,9 @@ extension ExecutionCommand {
         case .reportTrouble(let command): command.receivers(from: run)
         case .expireRuns(let command): command.receivers(from: run)
         case .limitNamespace(let command): command.receivers(from: run)
+        case .receiveMessage(let command): command.receivers(from: run)
+        case .answerMessages(let command): command.receivers(from: run)
+        case .forgetAnswers(let command): command.receivers(from: run)
         case .importSchedule(let command): command.receivers(from: run)
         case .beginImport(let command): command.receivers(from: run)
         case .updateImport(let command): command.receivers(from: run)
@@ -392,6 +404,9 @@ extension ExecutionCommand {
         case .reportTrouble(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .expireRuns(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .limitNamespace(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .receiveMessage(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .answerMessages(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .forgetAnswers(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .importSchedule(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .beginImport(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .updateImport(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
@@ -472,6 +487,9 @@ extension ExecutionCommand {
         case .reportTrouble(let command): command.expectedTasks
         case .expireRuns(let command): command.expectedTasks
         case .limitNamespace(let command): command.expectedTasks
+        case .receiveMessage(let command): command.expectedTasks
+        case .answerMessages(let command): command.expectedTasks
+        case .forgetAnswers(let command): command.expectedTasks
         case .importSchedule(let command): command.expectedTasks
         case .beginImport(let command): command.expectedTasks
         case .updateImport(let command): command.expectedTasks
@@ -552,6 +570,9 @@ extension ExecutionCommand {
         case .reportTrouble(let command): command.isStoredAtOnce
         case .expireRuns(let command): command.isStoredAtOnce
         case .limitNamespace(let command): command.isStoredAtOnce
+        case .receiveMessage(let command): command.isStoredAtOnce
+        case .answerMessages(let command): command.isStoredAtOnce
+        case .forgetAnswers(let command): command.isStoredAtOnce
         case .importSchedule(let command): command.isStoredAtOnce
         case .beginImport(let command): command.isStoredAtOnce
         case .updateImport(let command): command.isStoredAtOnce
@@ -632,6 +653,9 @@ extension ExecutionCommand {
         case .reportTrouble(let command): command.freesSpace
         case .expireRuns(let command): command.freesSpace
         case .limitNamespace(let command): command.freesSpace
+        case .receiveMessage(let command): command.freesSpace
+        case .answerMessages(let command): command.freesSpace
+        case .forgetAnswers(let command): command.freesSpace
         case .importSchedule(let command): command.freesSpace
         case .beginImport(let command): command.freesSpace
         case .updateImport(let command): command.freesSpace
@@ -712,6 +736,9 @@ extension ExecutionCommand {
         case .reportTrouble(let command): try command.apply(in: engine, &change)
         case .expireRuns(let command): try command.apply(in: engine, &change)
         case .limitNamespace(let command): try command.apply(in: engine, &change)
+        case .receiveMessage(let command): try command.apply(in: engine, &change)
+        case .answerMessages(let command): try command.apply(in: engine, &change)
+        case .forgetAnswers(let command): try command.apply(in: engine, &change)
         case .importSchedule(let command): try command.apply(in: engine, &change)
         case .beginImport(let command): try command.apply(in: engine, &change)
         case .updateImport(let command): try command.apply(in: engine, &change)
@@ -725,8 +752,8 @@ extension ExecutionCommand {
         case .endSplit(let command): try command.apply(in: engine, &change)
         }
     }
-    @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, outcome: ScheduleOutcome? = nil) -> Self {
-        .start(.init(runID: runID, request: request, signal: signal, update: update, parent: parent, former: former, function: function, outcome: outcome))
+    @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil) -> Self {
+        .start(.init(runID: runID, request: request, signal: signal, update: update, parent: parent, former: former, function: function, inherited: inherited, outcome: outcome))
     }
     @inlinable package static func signal(request: Temporal.SignalWorkflowExecutionRequest) -> Self {
         .signal(.init(request: request))
@@ -919,6 +946,15 @@ extension ExecutionCommand {
     }
     @inlinable package static func limitNamespace(limits: [String: Int64] = [:], storedByteCount: Int64 = 0) -> Self {
         .limitNamespace(.init(limits: limits, storedByteCount: storedByteCount))
+    }
+    @inlinable package static func receiveMessage(namespace: UInt32 = 0, remote: RemoteMessage, sentMilliseconds: Int64 = 0) -> Self {
+        .receiveMessage(.init(namespace: namespace, remote: remote, sentMilliseconds: sentMilliseconds))
+    }
+    @inlinable package static func answerMessages(run: LogIndex = 0, answers: [MessageAnswer] = []) -> Self {
+        .answerMessages(.init(run: run, answers: answers))
+    }
+    @inlinable package static func forgetAnswers(namespace: UInt32 = 0, keys: [MessageKey] = [], milliseconds: Int64 = 0) -> Self {
+        .forgetAnswers(.init(namespace: namespace, keys: keys, milliseconds: milliseconds))
     }
     @inlinable package static func importSchedule(scheduleID: String = "", conflictToken: [UInt8] = [], state: Temporal.ScheduleState? = nil, info: Temporal.ScheduleInfo? = nil, cursorSeconds: Int64 = 0, running: ScheduledRun? = nil, outcome: ScheduleOutcome? = nil) -> Self {
         .importSchedule(.init(scheduleID: scheduleID, conflictToken: conflictToken, state: state, info: info, cursorSeconds: cursorSeconds, running: running, outcome: outcome))

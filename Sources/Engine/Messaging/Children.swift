@@ -103,6 +103,20 @@ package struct ChildPart: RunPart {
                 workflowType: child.workflowType, header: child.header), &change)
     }
 
+    /// Another shard has answered the start. The parent may have been reset or have ended meanwhile.
+    /// - Parameter runID: empty if the start has failed.
+    func didAnswer(
+        _ child: Temporal.StartChildWorkflowExecutionCommandAttributes, _ initiatedID: Int64, runID: String,
+        _ change: borrowing Change
+    ) {
+        run.outbox.completeAdoptions(ofChild: initiatedID, runID: runID)
+        guard !run.isRunning, !runID.isEmpty, child.parentClosePolicy != .abandon,
+            !change.injectedBugs.missesLateChildren
+        else { return }
+        let execution = Temporal.WorkflowExecution(workflowID: child.workflowID, runID: runID)
+        run.outbox.send(.parentClosed(.init(child: execution, policy: child.parentClosePolicy)))
+    }
+
     /// The child has begun on the source of an import.
     func didFind(
         _ runID: String, _ child: Temporal.StartChildWorkflowExecutionCommandAttributes, _ initiatedID: Int64,
@@ -164,6 +178,14 @@ package struct ChildPart: RunPart {
                 initiatedEventID: initiatedID)
         default: return nil
         }
+    }
+
+    /// Whether `reportLoss` has made the message. The index cannot tell, because a parent in another shard may have the same.
+    func isLoss(_ end: ChildEnd) -> Bool {
+        guard case .childWorkflowExecutionTerminatedEventAttributes(let ended)? = end.event.attributes else {
+            return false
+        }
+        return ended.workflowExecution?.runID != run.state.runID
     }
 
     /// Sends this run the message that its child would have sent, had it been terminated. An entry of the new cluster delivers it.

@@ -4,7 +4,8 @@ import RaftoralTemporalMessages
 extension ExecutionMachine { package var deliveries: Deliveries { Deliveries(engine: self) } }
 
 /// Delivers the messages between runs. A message stays in the state of its sender until the entry that delivers it: in the
-/// same step the receiver has it and the sender has lost it, so that it arrives once.
+/// same step the receiver has it and the sender has lost it, so that it arrives once. For a receiver in another shard
+/// these are two entries, which `RemoteKinds` has.
 package struct Deliveries {
     let engine: ExecutionMachine
 
@@ -14,12 +15,22 @@ package struct Deliveries {
 
     func deliver(_ change: inout Change) {
         var left = Self.deliveryCountMax
+        var separated: LogIndex = 0
         while left > 0, let index = change.senders.popFirst() {
             // The cluster delivers a message, in whichever entry, and perhaps to a namespace that must not learn the caller.
             change.principal = []
             guard let sender = engine.cache[index], let message = sender.state.outbox.first else { continue }
             // The caller of a Nexus operation may be in another namespace. Its own entry delivers its messages.
             if sender.namespace !== engine.scope { continue }
+            if engine.scope.isSpread, !sender.isHeld, !change.injectedBugs.deliversRemoteLocally {
+                // A long outbox is searched once, and not again for each of its messages.
+                let unseen = sender.outbox.messages.prefix(index == separated ? 1 : .max)
+                separated = index
+                if unseen.contains(where: { sender.outbox.foreignHash(of: $0.content) != nil }) {
+                    engine.update(sender, &change) { $0.outbox.separateRemote(&$1) }
+                    continue
+                }
+            }
             // An entry begins one run at most, which is known by the entry's index.
             if case .startChild = message.content, engine.cache[change.index] != nil { continue }
             if sender.state.outboxMilliseconds > change.now || sender.isHeld { continue }
@@ -47,11 +58,16 @@ package struct Deliveries {
         }
     }
 
-    /// A signal waits for the end of a protected task.
     private func mustWait(_ message: OutgoingMessage, of sender: Execution) -> Bool {
         guard case .signal(let signal) = message.content else { return false }
-        return receiver(signal.execution, childOnly: signal.childWorkflowOnly, of: sender)?.workflowTask.isProtected
-            == true
+        return mustWait(signal, of: sender.asSender(of: message))
+    }
+
+    /// A signal waits for the end of a protected task.
+    func mustWait(_ signal: Temporal.SignalExternalWorkflowExecutionCommandAttributes, of sender: ParentExecution)
+        -> Bool
+    {
+        receiver(signal.execution, childOnly: signal.childWorkflowOnly, of: sender)?.workflowTask.isProtected == true
     }
 
     /// Below level 7: the workflow id of a child that waits until an entry says which run the id had last.
@@ -67,12 +83,14 @@ package struct Deliveries {
     ) {
         switch message.content {
         case .startChild(let child): start(child, message, for: sender, &change)
-        case .signal(let signal): deliver(signal, message, from: sender, &change)
-        case .cancel(let cancel): deliver(cancel, message, from: sender, &change)
+        case .signal(let signal):
+            report(deliver(signal, from: sender.asSender(of: message), &change), to: message, of: sender, &change)
+        case .cancel(let cancel):
+            report(deliver(cancel, from: sender.asSender(of: message), &change), to: message, of: sender, &change)
         case .childEnd(let end):
             guard let parent = engine.lookUp(.index(end.run)), let attributes = end.event.attributes else { return }
             engine.update(parent, &change) { $0.children.didEnd(attributes, &$1) }
-        case .parentClosed(let closed): deliver(closed, from: sender, &change)
+        case .parentClosed(let closed): deliver(closed, from: sender.asSender(of: message), &change)
         case .completion(let completion): deliver(completion, from: sender, &change)
         case .loan(let loan): deliver(loan, from: sender, &change)
         case .adoption(let adoption): engine.resets.deliver(adoption, from: sender, &change)
@@ -80,7 +98,13 @@ package struct Deliveries {
         }
     }
 
-    func isParent(_ run: Execution, of child: Execution) -> Bool { child.state.parent?.run == run.id.index }
+    func isParent(_ run: Execution, of child: Execution) -> Bool { child.localParent == run.id.index }
+
+    /// Each shard has its own run at an index.
+    func isParent(_ sender: ParentExecution, of child: Execution) -> Bool {
+        guard let parent = child.state.parent, parent.run == sender.run else { return false }
+        return !engine.scope.isSpread || parent.execution.workflowID.isExactly(sender.execution.workflowID)
+    }
 
     // MARK: - Children
 
@@ -93,37 +117,36 @@ package struct Deliveries {
             return
         }
         guard parent.isRunning || child.parentClosePolicy == .abandon else { return }
-        func refuse(_ cause: Temporal.StartChildWorkflowExecutionFailedCause) {
-            report(
-                .startChildWorkflowExecutionFailed(
-                    namespace: engine.scope.name, workflowID: child.workflowID, workflowType: child.workflowType,
-                    cause: cause, control: child.control, initiatedEventID: message.initiatedEventID), to: parent,
-                &change)
-        }
-        guard isKnown(child.namespace) else { return refuse(.namespaceNotFound) }
-        // After a reset nobody says any more which function it is.
-        let needsFunction = engine.formerRuns?.takesStarts != true && child.taskQueue?.name == Execution.functionQueue
-        if needsFunction, message.function == nil { return refuse(.unspecified) }
-        var request = child.request
-        request.requestID = "\(parent.state.runID)/\(message.initiatedEventID)"
-        request.userMetadata = message.userMetadata
-        if request.priority.isEmpty || engine.rules.obeysAllFields {
-            request.priority = Temporal.Priority.merge(request.priority, into: parent.request.priority)
-        }
-        let relation = ParentExecution(
-            run: parent.id.index, initiatedEventID: message.initiatedEventID, execution: parent.execution,
-            root: parent.root, slots: parent.slot.slotsForChildren)
-        let start = ExecutionCommand.Start(
-            runID: parent.makeRunID("child \(message.initiatedEventID)", change), request: request, parent: relation,
-            former: change.former, function: message.function)
-        do { _ = try engine.versioning(for: start) } catch { return refuse(.invalidVersioningOverride) }
-        guard case .started(_, let runID, _, _)? = try? engine.starts.apply(start, &change) else {
-            return refuse(.workflowAlreadyExists)
-        }
-        engine.update(parent, &change) { $0.children.didStart(runID, child, message.initiatedEventID, &$1) }
+        let answer = start(child, message, for: parent.asSender(of: message), parent.request.priority, nil, &change)
+        report(answer, to: message, of: parent, &change)
     }
 
-    private func deliver(_ closed: ParentClosed, from parent: Execution, _ change: inout Change) {
+    /// - Parameter inherited: only from a parent in another shard.
+    func start(
+        _ child: Temporal.StartChildWorkflowExecutionCommandAttributes, _ message: OutgoingMessage,
+        for parent: ParentExecution, _ parentPriority: [UInt8], _ inherited: RunVersioning?, _ change: inout Change
+    ) -> MessageAnswer {
+        guard isKnown(child.namespace) else { return MessageAnswer(outcome: .namespaceNotFound) }
+        // After a reset nobody says any more which function it is.
+        let needsFunction = engine.formerRuns?.takesStarts != true && child.taskQueue?.name == Execution.functionQueue
+        if needsFunction, message.function == nil { return MessageAnswer(outcome: .notFound) }
+        var request = child.request
+        request.requestID = "\(parent.execution.runID)/\(message.initiatedEventID)"
+        request.userMetadata = message.userMetadata
+        if request.priority.isEmpty || engine.rules.obeysAllFields {
+            request.priority = Temporal.Priority.merge(request.priority, into: parentPriority)
+        }
+        let start = ExecutionCommand.Start(
+            runID: change.makeRunID(parent.execution.runID + "child \(message.initiatedEventID)"), request: request,
+            parent: parent, former: change.former, function: message.function, inherited: inherited)
+        do { _ = try engine.versioning(for: start) } catch { return MessageAnswer(outcome: .invalidOverride) }
+        guard case .started(_, let runID, _, _)? = try? engine.starts.apply(start, &change) else {
+            return MessageAnswer(outcome: .alreadyExists)
+        }
+        return MessageAnswer(outcome: .done, runID: runID)
+    }
+
+    func deliver(_ closed: ParentClosed, from parent: ParentExecution, _ change: inout Change) {
         guard let child = current(closed.child), child.isRunning, isParent(parent, of: child) else {
             return
         }
@@ -150,68 +173,96 @@ package struct Deliveries {
 
     /// As with Temporal, a workflow cannot send to itself.
     private func receiver(
-        _ execution: Temporal.WorkflowExecution?, childOnly: Bool, of sender: Execution
+        _ execution: Temporal.WorkflowExecution?, childOnly: Bool, of sender: ParentExecution
     ) -> Execution? {
-        guard let execution, !engine.rules.isSame(execution.workflowID, sender.request.workflowID) else { return nil }
+        guard let execution, !engine.rules.isSame(execution.workflowID, sender.execution.workflowID) else { return nil }
         guard childOnly else { return engine.lookUp(workflowID: execution.workflowID, runID: execution.runID) }
         return current(execution).flatMap { isParent(sender, of: $0) ? $0 : nil }
     }
 
-    private func deliver(
-        _ signal: Temporal.SignalExternalWorkflowExecutionCommandAttributes, _ message: OutgoingMessage,
-        from sender: Execution, _ change: inout Change
-    ) {
-        let isKnown = isKnown(signal.namespace)
-        let receiver = isKnown ? receiver(signal.execution, childOnly: signal.childWorkflowOnly, of: sender) : nil
-        guard let receiver, receiver.isRunning else {
-            return report(
-                .signalExternalWorkflowExecutionFailed(
-                    cause: isKnown ? .externalWorkflowExecutionNotFound : .namespaceNotFound,
-                    namespace: engine.scope.name, workflowExecution: signal.execution,
-                    initiatedEventID: message.initiatedEventID, control: signal.control), to: sender, &change)
-        }
+    func deliver(
+        _ signal: Temporal.SignalExternalWorkflowExecutionCommandAttributes, from sender: ParentExecution,
+        _ change: inout Change
+    ) -> MessageAnswer {
+        guard isKnown(signal.namespace) else { return MessageAnswer(outcome: .namespaceNotFound) }
+        guard let receiver = receiver(signal.execution, childOnly: signal.childWorkflowOnly, of: sender),
+            receiver.isRunning
+        else { return MessageAnswer(outcome: .notFound) }
         let event = Temporal.WorkflowExecutionSignaledEventAttributes(
             signalName: signal.signalName, input: signal.input, identity: ExecutionMachine.identity,
             header: signal.header,
             externalWorkflowExecution: sender.execution)
         engine.update(receiver, &change) { $0.record(.workflowExecutionSignaledEventAttributes(event), &$1) }
-        report(
-            .externalWorkflowExecutionSignaled(
-                initiatedEventID: message.initiatedEventID, namespace: engine.scope.name,
-                workflowExecution: signal.execution, control: signal.control), to: sender, &change)
+        return MessageAnswer(outcome: .done)
     }
 
     /// To cancel what has ended is no mistake.
-    private func deliver(
-        _ cancel: Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes, _ message: OutgoingMessage,
-        from sender: Execution, _ change: inout Change
-    ) {
-        let isKnown = isKnown(cancel.namespace)
-        let receiver = isKnown ? receiver(cancel.execution, childOnly: cancel.childWorkflowOnly, of: sender) : nil
-        guard let receiver else {
-            return report(
-                .requestCancelExternalWorkflowExecutionFailed(
-                    cause: isKnown ? .externalWorkflowExecutionNotFound : .namespaceNotFound,
-                    namespace: engine.scope.name, workflowExecution: cancel.execution,
-                    initiatedEventID: message.initiatedEventID, control: cancel.control), to: sender, &change)
+    func deliver(
+        _ cancel: Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes, from sender: ParentExecution,
+        _ change: inout Change
+    ) -> MessageAnswer {
+        guard isKnown(cancel.namespace) else { return MessageAnswer(outcome: .namespaceNotFound) }
+        guard let receiver = receiver(cancel.execution, childOnly: cancel.childWorkflowOnly, of: sender) else {
+            return MessageAnswer(outcome: .notFound)
         }
         if receiver.isRunning {
             let request = Temporal.RequestCancelWorkflowExecutionRequest(
                 identity: ExecutionMachine.identity, reason: cancel.reason)
             engine.update(receiver, &change) {
-                $0.requestCancel(
-                    request, &$1, from: sender.execution, initiatedEventID: message.initiatedEventID)
+                $0.requestCancel(request, &$1, from: sender.execution, initiatedEventID: sender.initiatedEventID)
             }
         }
-        report(
-            .externalWorkflowExecutionCancelRequested(
-                initiatedEventID: message.initiatedEventID, namespace: engine.scope.name,
-                workflowExecution: cancel.execution), to: sender, &change)
+        return MessageAnswer(outcome: .done)
     }
 
-    private func report(_ event: EventAttributes, to sender: Execution, _ change: inout Change) {
-        guard sender.isRunning else { return }
-        engine.update(sender, &change) { $0.record(event, &$1) }
+    // MARK: - Answers
+
+    /// Puts the answer into the history of the sender.
+    func report(_ answer: MessageAnswer, to message: OutgoingMessage, of sender: Execution, _ change: inout Change) {
+        if case .startChild(let child)? = message.content, answer.outcome == .done {
+            engine.update(sender, &change) { $0.children.didStart(answer.runID, child, message.initiatedEventID, &$1) }
+        } else if sender.isRunning, let event = event(for: answer.outcome, of: message) {
+            engine.update(sender, &change) { $0.record(event, &$1) }
+        }
+    }
+
+    private func event(for outcome: MessageOutcome, of message: OutgoingMessage) -> EventAttributes? {
+        let (namespace, initiatedID) = (engine.scope.name, message.initiatedEventID)
+        return switch message.content {
+        case .startChild(let child):
+            .startChildWorkflowExecutionFailed(
+                namespace: namespace, workflowID: child.workflowID, workflowType: child.workflowType,
+                cause: outcome.causeForChild, control: child.control, initiatedEventID: initiatedID)
+        case .signal(let signal) where outcome == .done:
+            .externalWorkflowExecutionSignaled(
+                initiatedEventID: initiatedID, namespace: namespace, workflowExecution: signal.execution,
+                control: signal.control)
+        case .signal(let signal):
+            .signalExternalWorkflowExecutionFailed(
+                cause: outcome == .notFound ? .externalWorkflowExecutionNotFound : .namespaceNotFound,
+                namespace: namespace, workflowExecution: signal.execution, initiatedEventID: initiatedID,
+                control: signal.control)
+        case .cancel(let cancel) where outcome == .done:
+            .externalWorkflowExecutionCancelRequested(
+                initiatedEventID: initiatedID, namespace: namespace, workflowExecution: cancel.execution)
+        case .cancel(let cancel):
+            .requestCancelExternalWorkflowExecutionFailed(
+                cause: outcome == .notFound ? .externalWorkflowExecutionNotFound : .namespaceNotFound,
+                namespace: namespace, workflowExecution: cancel.execution, initiatedEventID: initiatedID,
+                control: cancel.control)
+        default: nil
+        }
+    }
+}
+
+extension MessageOutcome {
+    fileprivate var causeForChild: Temporal.StartChildWorkflowExecutionFailedCause {
+        switch self {
+        case .namespaceNotFound: .namespaceNotFound
+        case .alreadyExists: .workflowAlreadyExists
+        case .invalidOverride: .invalidVersioningOverride
+        default: .unspecified
+        }
     }
 }
 

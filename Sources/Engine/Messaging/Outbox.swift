@@ -5,7 +5,7 @@ import RaftoralTemporalMessages
 extension Execution { package var outbox: OutboxPart { OutboxPart(run: self) } }
 
 /// The messages that a run has yet to deliver to other runs, in order.
-/// - State: `outbox`, `outboxMilliseconds`, `outboxWaitMilliseconds`, `outboxMemory`.
+/// - State: `outbox`, `remoteOutbox`, `outboxMilliseconds`, `outboxWaitMilliseconds`, `outboxMemory`.
 package struct OutboxPart: RunPart {
     package let run: Execution
 
@@ -17,15 +17,24 @@ package struct OutboxPart: RunPart {
     /// The receiver of the first message could not take it.
     package var isPostponed: Bool { run.state.outboxWaitMilliseconds != 0 }
     var byteCount: Int { run.outboxMemory.byteCount }
-    var backgroundDeadline: Int64? { run.state.outbox.isEmpty ? nil : run.state.outboxMilliseconds }
+    var backgroundDeadline: Int64? {
+        guard run.state.outbox.isEmpty else { return run.state.outboxMilliseconds }
+        return run.state.hasRemoteMessages ? Self.remoteDeadline : nil
+    }
 
     func didLoad() { measure() }
-    func measure() { run.outboxMemory.byteCount = messages.reduce(0) { $0 + $1.byteCount } }
+    func measure() {
+        run.outboxMemory.byteCount = remote.reduce(messages.reduce(0) { $0 + $1.byteCount }) {
+            $0 + $1.message.byteCount
+        }
+    }
     /// A message that has waited for its receiver may be void now.
     func didClose(_: borrowing Change) { run.state.outboxMilliseconds = 0 }
 
     func didChange(in _: ExecutionMachine, _ change: inout Change) {
-        if let due = backgroundDeadline, due <= change.now { change.senders.append(run.id.index) }
+        guard let due = backgroundDeadline else { return }
+        if due <= change.now { change.senders.append(run.id.index) }
+        if run.state.hasRemoteMessages { change.effects.append(.hasRemoteMessages(run.id.index)) }
     }
 
     /// The message leaves with this entry, or with one of the next.
@@ -49,6 +58,7 @@ package struct OutboxPart: RunPart {
     /// The run leaves unnoticed, but a borrowed slot has to return.
     func keepOnlyLoans() {
         run.state.outbox.removeAll { if case .loan = $0.content { false } else { true } }
+        run.state.remoteOutbox.removeAll { if case .loan = $0.message.content { false } else { true } }
         measure()
     }
 
@@ -124,7 +134,7 @@ package struct OutboxPart: RunPart {
         case .parentClosed(let closed): names(closed.child)
         case .loan(let loan):
             names(.init(workflowID: loan.workflowID))
-                + (loan.step == .repay ? [.index(run.state.parent?.run ?? 0)] : [])
+                + (loan.step == .repay ? [.index(run.localParent)] : [])
         case .adoption(let adoption):
             names(.init(workflowID: adoption.child.execution.workflowID, runID: adoption.runID))
         case .completion(let completion): [completion.caller.name]
@@ -134,7 +144,7 @@ package struct OutboxPart: RunPart {
     /// The receivers of the first messages, as far as one entry can deliver them: it starts one child at most.
     func receivers(of messages: some Sequence<OutgoingMessage.Content>) -> [RunName] {
         var (found, hasChild): ([RunName], Bool) = ([], false)
-        for message in messages.prefix(Deliveries.deliveryCountMax) {
+        for message in messages.prefix(Deliveries.deliveryCountMax) where foreignHash(of: message) == nil {
             if case .startChild = message {
                 if hasChild { break }
                 hasChild = true
@@ -154,7 +164,7 @@ package struct OutboxPart: RunPart {
             !run.slot.isBorrowed
             ? [] : names(for: .loan(.init(workflowID: run.state.parent?.execution.workflowID ?? "")))
         // The children that end with it report to this run.
-        let family: [RunName] = [.index(run.id.index), .index(run.state.parent?.run ?? 0)]
+        let family: [RunName] = [.index(run.id.index), .index(run.localParent)]
         return family + lender + callers
             + receivers(of: children.map { .parentClosed(.init(child: $0.execution)) })
     }
@@ -174,7 +184,7 @@ package struct OutboxPart: RunPart {
 extension Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes: RunNaming {}
 
 extension OutgoingMessage {
-    var byteCount: Int { 200 + payloadByteCount }
+    package var byteCount: Int { 200 + payloadByteCount }
 
     private var payloadByteCount: Int {
         switch content {
@@ -188,6 +198,9 @@ extension OutgoingMessage {
 }
 
 extension ExecutionState {
-    package var undeliveredMessages: [OutgoingMessage] { outbox }
+    package var undeliveredMessages: [OutgoingMessage] {
+        hasRemoteMessages ? remoteOutbox.map(\.message) + outbox : outbox
+    }
+    var hasUndeliveredMessages: Bool { !outbox.isEmpty || hasRemoteMessages }
     var openChildren: [PendingChild] { children }
 }

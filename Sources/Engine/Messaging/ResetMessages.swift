@@ -10,6 +10,7 @@ extension OutboxPart {
 
     /// The undelivered messages from before the reset point move to the new run.
     func pass(toReset next: inout ExecutionState) {
+        passRemote(toReset: &next)
         next.outbox = next.outbox.map { remove(initiatedBy: $0.initiatedEventID) ?? $0 }
     }
 

@@ -56,6 +56,7 @@ extension ExecutionMachine {
             change.effects.append(.namespaceDeleted(namespace.number))
         }
         namespaces.schedulePurge()
+        answers.removeAll { numbers.contains($0.namespace) }
         let functions = cache.unorderedRuns.filter {
             $0.isSwiftWorkflow && $0.isRunning && numbers.contains($0.state.namespace)
         }

@@ -37,6 +37,7 @@ extension Resets {
             let known = (engine.rules.boundsEntries ? reset.lastChildRuns[child.runID] : nil) ?? child.runID
             var last = ResetChildren.LastRun.unread(runID: known)
             for _ in 0..<(engine.rules.boundsEntries ? Self.followedRunCountMax : .max) {
+                guard namespace.owns(id: child.workflowID) else { break }
                 guard case .unread(let runID) = last, !engine.rules.boundsEntries || !budget.isSpent else { break }
                 last = lastRun(of: child, from: runID, in: namespace, followsIndexes: true) { name in
                     let run = lookUp(name)
@@ -70,8 +71,12 @@ extension Resets {
     }
 
     func adopt(_ children: ResetChildren, for run: Execution, _ change: inout Change) {
+        // A start that is in flight names an earlier run as the parent.
+        let inFlight = Set(run.outbox.remote.map(\.message.initiatedEventID))
         let adoptions = run.children.open.compactMap {
-            adopt($0, children.lastRuns[$0.execution.runID] ?? .gone, for: run, &change)
+            inFlight.contains($0.initiatedEventID)
+                ? OutgoingMessage(adopting: $0)
+                : adopt($0, children.lastRuns[$0.execution.runID] ?? .gone, for: run, &change)
         }
         // The adoptions come first, because a child takes other messages only from its parent.
         run.outbox.sendFirst(adoptions)
@@ -105,12 +110,39 @@ extension Resets {
             run.children.didEnd(end, &change)
             return nil
         }
+        link(last, to: run.id.index, initiatedBy: child.initiatedEventID, &change)
+        return nil
+    }
+
+    /// One step of an adoption by a parent in another shard.
+    func act(on adoption: Adoption, by parent: LogIndex, _ change: inout Change) -> MessageAnswer {
+        let child = adoption.child
+        switch lastRun(
+            of: child.execution, from: adoption.runID, in: engine.scope, followsIndexes: false, engine.lookUp)
+        {
+        case .found(let last):
+            link(last, to: parent, initiatedBy: child.initiatedEventID, &change)
+            return MessageAnswer(outcome: .done)
+        case .unread(let runID) where adoption.importedCount < Self.importedRunCountMax:
+            let isImported = engine.lookUp(workflowID: "", runID: adoption.runID)?.hold.isImported == true
+            return MessageAnswer(
+                outcome: .continued, runID: runID, importedCount: adoption.importedCount + (isImported ? 1 : 0))
+        case .unread, .gone: return MessageAnswer(outcome: .notFound)
+        }
+    }
+
+    /// The last run of a child reports its end to this parent, at once if it has ended already.
+    func link(_ last: Execution, to parent: LogIndex, initiatedBy eventID: Int64, _ change: inout Change) {
+        if last.hold.isImported, last.nextRunID != nil { return }
         engine.update(last, &change) { child, _ in
+            if let end = child.history.last.flatMap({ child.children.childEnd($0, eventID) }) {
+                return child.outbox.send(
+                    .childEnd(.init(run: parent, event: .init(eventType: end.eventType, attributes: end))))
+            }
             // A later reset may have taken the child already.
-            if child.state.parent?.run ?? 0 < run.id.index { child.state.parent?.run = run.id.index }
+            if child.state.parent?.run ?? 0 < parent { child.state.parent?.run = parent }
             if engine.rules.lendsSlots, child.waitsForLimit { child.slot.askParent() }
         }
-        return nil
     }
 }
 

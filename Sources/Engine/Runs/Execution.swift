@@ -344,5 +344,5 @@ extension Temporal.StartWorkflowExecutionRequest {
 
 extension ExecutionState {
     /// An ended run stays in the store as long as this holds, also when it has expired or was deleted.
-    package var hasWorkAfterEnd: Bool { !undeliveredMessages.isEmpty || hasOpenCalls || keepsSlots }
+    package var hasWorkAfterEnd: Bool { hasUndeliveredMessages || hasOpenCalls || keepsSlots }
 }

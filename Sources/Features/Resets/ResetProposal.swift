@@ -49,19 +49,33 @@ final class ResetProposal {
         workflows.runs.withHistory(of: base, for: call) { [self] in
             let children = base.reset.openChildren(before: reset.request.workflowTaskFinishEventID, reset.repair)
             guard !children.isEmpty else { return completion() }
-            let chains = chains(beside: base)
+            let (chains, own) = (
+                chains(beside: base), children.filter { base.namespace?.owns(id: $0.workflowID) != false }
+            )
             workflows.runs.scan(for: call, of: base.namespace?.number) { database throws(StorageError) in
-                try children.map { child throws(StorageError) in try chains.lastRunID(of: child, in: database) }
+                try own.map { child throws(StorageError) in try chains.lastRunID(of: child, in: database) ?? "" }
             } completion: { [self] lastIDs in
-                for (child, lastID) in zip(children, lastIDs) where lastID != child.runID {
-                    guard let lastID else {
-                        return ExecutionRejection.resultUnknown(ofChild: child.workflowID).fail(call)
-                    }
-                    reset.lastChildRuns[child.runID] = lastID
+                guard take(lastIDs, of: own) else { return }
+                guard let namespace = base.namespace else { return completion() }
+                let foreign = children.filter { !namespace.owns(id: $0.workflowID) }
+                ForeignChildren(workflows: workflows).findLastRuns(of: foreign, in: namespace, for: call) {
+                    [self] found in
+                    if take(foreign.map { found[$0.runID] ?? "" }, of: foreign) { completion() }
                 }
-                completion()
             }
         }
+    }
+
+    /// Returns false after it has failed the call, because the last run of a child is gone.
+    private func take(_ lastIDs: [String], of children: [Temporal.WorkflowExecution]) -> Bool {
+        for (child, lastID) in zip(children, lastIDs) where lastID != child.runID {
+            guard !lastID.isEmpty else {
+                ExecutionRejection.resultUnknown(ofChild: child.workflowID).fail(call)
+                return false
+            }
+            reset.lastChildRuns[child.runID] = lastID
+        }
+        return true
     }
 
     private func chains(beside run: Execution) -> StoredChains {

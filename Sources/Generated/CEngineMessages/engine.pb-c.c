@@ -3829,6 +3829,321 @@ void   raftoral__engine__outgoing_message__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__outgoing_message__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__message_key__init
+                     (Raftoral__Engine__MessageKey         *message)
+{
+  static const Raftoral__Engine__MessageKey init_value = RAFTORAL__ENGINE__MESSAGE_KEY__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__message_key__get_packed_size
+                     (const Raftoral__Engine__MessageKey *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__message_key__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__message_key__pack
+                     (const Raftoral__Engine__MessageKey *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__message_key__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__message_key__pack_to_buffer
+                     (const Raftoral__Engine__MessageKey *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__message_key__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__MessageKey *
+       raftoral__engine__message_key__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__MessageKey *)
+     protobuf_c_message_unpack (&raftoral__engine__message_key__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__message_key__free_unpacked
+                     (Raftoral__Engine__MessageKey *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__message_key__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__remote_message__init
+                     (Raftoral__Engine__RemoteMessage         *message)
+{
+  static const Raftoral__Engine__RemoteMessage init_value = RAFTORAL__ENGINE__REMOTE_MESSAGE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__remote_message__get_packed_size
+                     (const Raftoral__Engine__RemoteMessage *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__remote_message__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__remote_message__pack
+                     (const Raftoral__Engine__RemoteMessage *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__remote_message__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__remote_message__pack_to_buffer
+                     (const Raftoral__Engine__RemoteMessage *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__remote_message__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__RemoteMessage *
+       raftoral__engine__remote_message__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__RemoteMessage *)
+     protobuf_c_message_unpack (&raftoral__engine__remote_message__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__remote_message__free_unpacked
+                     (Raftoral__Engine__RemoteMessage *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__remote_message__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__message_answer__init
+                     (Raftoral__Engine__MessageAnswer         *message)
+{
+  static const Raftoral__Engine__MessageAnswer init_value = RAFTORAL__ENGINE__MESSAGE_ANSWER__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__message_answer__get_packed_size
+                     (const Raftoral__Engine__MessageAnswer *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__message_answer__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__message_answer__pack
+                     (const Raftoral__Engine__MessageAnswer *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__message_answer__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__message_answer__pack_to_buffer
+                     (const Raftoral__Engine__MessageAnswer *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__message_answer__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__MessageAnswer *
+       raftoral__engine__message_answer__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__MessageAnswer *)
+     protobuf_c_message_unpack (&raftoral__engine__message_answer__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__message_answer__free_unpacked
+                     (Raftoral__Engine__MessageAnswer *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__message_answer__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__stored_answer__init
+                     (Raftoral__Engine__StoredAnswer         *message)
+{
+  static const Raftoral__Engine__StoredAnswer init_value = RAFTORAL__ENGINE__STORED_ANSWER__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__stored_answer__get_packed_size
+                     (const Raftoral__Engine__StoredAnswer *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__stored_answer__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__stored_answer__pack
+                     (const Raftoral__Engine__StoredAnswer *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__stored_answer__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__stored_answer__pack_to_buffer
+                     (const Raftoral__Engine__StoredAnswer *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__stored_answer__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__StoredAnswer *
+       raftoral__engine__stored_answer__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__StoredAnswer *)
+     protobuf_c_message_unpack (&raftoral__engine__stored_answer__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__stored_answer__free_unpacked
+                     (Raftoral__Engine__StoredAnswer *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__stored_answer__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__receive_message__init
+                     (Raftoral__Engine__ReceiveMessage         *message)
+{
+  static const Raftoral__Engine__ReceiveMessage init_value = RAFTORAL__ENGINE__RECEIVE_MESSAGE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__receive_message__get_packed_size
+                     (const Raftoral__Engine__ReceiveMessage *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__receive_message__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__receive_message__pack
+                     (const Raftoral__Engine__ReceiveMessage *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__receive_message__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__receive_message__pack_to_buffer
+                     (const Raftoral__Engine__ReceiveMessage *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__receive_message__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ReceiveMessage *
+       raftoral__engine__receive_message__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ReceiveMessage *)
+     protobuf_c_message_unpack (&raftoral__engine__receive_message__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__receive_message__free_unpacked
+                     (Raftoral__Engine__ReceiveMessage *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__receive_message__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__answer_messages__init
+                     (Raftoral__Engine__AnswerMessages         *message)
+{
+  static const Raftoral__Engine__AnswerMessages init_value = RAFTORAL__ENGINE__ANSWER_MESSAGES__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__answer_messages__get_packed_size
+                     (const Raftoral__Engine__AnswerMessages *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__answer_messages__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__answer_messages__pack
+                     (const Raftoral__Engine__AnswerMessages *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__answer_messages__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__answer_messages__pack_to_buffer
+                     (const Raftoral__Engine__AnswerMessages *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__answer_messages__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__AnswerMessages *
+       raftoral__engine__answer_messages__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__AnswerMessages *)
+     protobuf_c_message_unpack (&raftoral__engine__answer_messages__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__answer_messages__free_unpacked
+                     (Raftoral__Engine__AnswerMessages *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__answer_messages__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__forget_answers__init
+                     (Raftoral__Engine__ForgetAnswers         *message)
+{
+  static const Raftoral__Engine__ForgetAnswers init_value = RAFTORAL__ENGINE__FORGET_ANSWERS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__forget_answers__get_packed_size
+                     (const Raftoral__Engine__ForgetAnswers *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__forget_answers__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__forget_answers__pack
+                     (const Raftoral__Engine__ForgetAnswers *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__forget_answers__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__forget_answers__pack_to_buffer
+                     (const Raftoral__Engine__ForgetAnswers *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__forget_answers__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ForgetAnswers *
+       raftoral__engine__forget_answers__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ForgetAnswers *)
+     protobuf_c_message_unpack (&raftoral__engine__forget_answers__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__forget_answers__free_unpacked
+                     (Raftoral__Engine__ForgetAnswers *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__forget_answers__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__child_end__init
                      (Raftoral__Engine__ChildEnd         *message)
 {
@@ -4189,7 +4504,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[76] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[79] =
 {
   {
     "start",
@@ -5092,6 +5407,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "receive_message",
+    310,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, receive_message),
+    &raftoral__engine__receive_message__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "answer_messages",
+    311,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, answer_messages),
+    &raftoral__engine__answer_messages__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "forget_answers",
+    312,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, forget_answers),
+    &raftoral__engine__forget_answers__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "copy_settings",
     330,
     PROTOBUF_C_LABEL_NONE,
@@ -5111,6 +5462,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   12,   /* field[12] = advance */
   35,   /* field[35] = advance_schedule */
   25,   /* field[25] = announce_query */
+  76,   /* field[76] = answer_messages */
   41,   /* field[41] = batch_step */
   62,   /* field[62] = begin_import */
   2,   /* field[2] = cancel */
@@ -5120,7 +5472,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   53,   /* field[53] = complete_operation */
   6,   /* field[6] = complete_workflow_task */
   37,   /* field[37] = configure_queue */
-  75,   /* field[75] = copy_settings */
+  78,   /* field[78] = copy_settings */
   31,   /* field[31] = create_schedule */
   29,   /* field[29] = delete */
   51,   /* field[51] = delete_endpoint */
@@ -5138,6 +5490,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   72,   /* field[72] = end_split */
   70,   /* field[70] = expire_runs */
   7,   /* field[7] = fail_workflow_task */
+  77,   /* field[77] = forget_answers */
   11,   /* field[11] = heartbeat */
   66,   /* field[66] = hold_run */
   64,   /* field[64] = import_run */
@@ -5150,6 +5503,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   16,   /* field[16] = pause_activity */
   50,   /* field[50] = put_endpoint */
   24,   /* field[24] = raise_level */
+  75,   /* field[75] = receive_message */
   20,   /* field[20] = reclaim_task */
   26,   /* field[26] = register_namespace */
   67,   /* field[67] = release_run */
@@ -5182,7 +5536,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[16 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[17 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -5199,8 +5553,9 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 210, 71 },
   { 220, 73 },
   { 300, 74 },
-  { 330, 75 },
-  { 0, 76 }
+  { 310, 75 },
+  { 330, 78 },
+  { 0, 79 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -5210,10 +5565,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  76,
+  79,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  16,  raftoral__engine__execution_command__number_ranges,
+  17,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -5450,7 +5805,7 @@ const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor =
   (ProtobufCMessageInit) raftoral__engine__task_offer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__start_execution__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__engine__start_execution__field_descriptors[9] =
 {
   {
     "run_id",
@@ -5548,10 +5903,23 @@ static const ProtobufCFieldDescriptor raftoral__engine__start_execution__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "inherited",
+    310,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartExecution, inherited),
+    &raftoral__engine__run_versioning__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__start_execution__field_indices_by_name[] = {
   5,   /* field[5] = former */
   6,   /* field[6] = function */
+  8,   /* field[8] = inherited */
   7,   /* field[7] = outcome */
   4,   /* field[4] = parent */
   1,   /* field[1] = request */
@@ -5559,11 +5927,12 @@ static const unsigned raftoral__engine__start_execution__field_indices_by_name[]
   2,   /* field[2] = signal */
   3,   /* field[3] = update */
 };
-static const ProtobufCIntRange raftoral__engine__start_execution__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__start_execution__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 100, 7 },
-  { 0, 8 }
+  { 310, 8 },
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__start_execution__descriptor =
 {
@@ -5573,10 +5942,10 @@ const ProtobufCMessageDescriptor raftoral__engine__start_execution__descriptor =
   "Raftoral__Engine__StartExecution",
   "raftoral.engine",
   sizeof(Raftoral__Engine__StartExecution),
-  8,
+  9,
   raftoral__engine__start_execution__field_descriptors,
   raftoral__engine__start_execution__field_indices_by_name,
-  2,  raftoral__engine__start_execution__number_ranges,
+  3,  raftoral__engine__start_execution__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__start_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -5850,7 +6219,7 @@ const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor =
   (ProtobufCMessageInit) raftoral__engine__announce_query__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[8] =
 {
   {
     "level",
@@ -5936,6 +6305,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "watermark_milliseconds",
+    310,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MachineState, watermark_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__machine_state__field_indices_by_name[] = {
   1,   /* field[1] = highest_namespace */
@@ -5945,13 +6326,15 @@ static const unsigned raftoral__engine__machine_state__field_indices_by_name[] =
   5,   /* field[5] = origins */
   3,   /* field[3] = rewound_index */
   4,   /* field[4] = split */
+  7,   /* field[7] = watermark_milliseconds */
 };
-static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 4, 1 },
   { 210, 4 },
-  { 0, 7 }
+  { 310, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
 {
@@ -5961,10 +6344,10 @@ const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
   "Raftoral__Engine__MachineState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MachineState),
-  7,
+  8,
   raftoral__engine__machine_state__field_descriptors,
   raftoral__engine__machine_state__field_indices_by_name,
-  3,  raftoral__engine__machine_state__number_ranges,
+  4,  raftoral__engine__machine_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__machine_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -11492,7 +11875,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[64] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[65] =
 {
   {
     "run_id",
@@ -12262,6 +12645,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "remote_outbox",
+    310,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, n_remote_outbox),
+    offsetof(Raftoral__Engine__ExecutionState, remote_outbox),
+    &raftoral__engine__remote_message__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -12306,6 +12701,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   55,   /* field[55] = pauses */
   6,   /* field[6] = previous_started_event_id */
   35,   /* field[35] = queried_index */
+  64,   /* field[64] = remote_outbox */
   1,   /* field[1] = request */
   40,   /* field[40] = reset_points */
   27,   /* field[27] = reset_request_id */
@@ -12329,7 +12725,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   51,   /* field[51] = versioning */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[13 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[14 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -12344,7 +12740,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 180, 61 },
   { 210, 62 },
   { 220, 63 },
-  { 0, 64 }
+  { 310, 64 },
+  { 0, 65 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -12354,10 +12751,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  64,
+  65,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  13,  raftoral__engine__execution_state__number_ranges,
+  14,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -13161,6 +13558,532 @@ const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor 
   raftoral__engine__outgoing_message__field_indices_by_name,
   3,  raftoral__engine__outgoing_message__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__outgoing_message__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__message_key__field_descriptors[3] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageKey, id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "sender_hash",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageKey, sender_hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "receiver_hash",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageKey, receiver_hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__message_key__field_indices_by_name[] = {
+  0,   /* field[0] = id */
+  2,   /* field[2] = receiver_hash */
+  1,   /* field[1] = sender_hash */
+};
+static const ProtobufCIntRange raftoral__engine__message_key__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__message_key__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.MessageKey",
+  "MessageKey",
+  "Raftoral__Engine__MessageKey",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__MessageKey),
+  3,
+  raftoral__engine__message_key__field_descriptors,
+  raftoral__engine__message_key__field_indices_by_name,
+  1,  raftoral__engine__message_key__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__message_key__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__remote_message__field_descriptors[9] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteMessage, key),
+    &raftoral__engine__message_key__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "message",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteMessage, message),
+    &raftoral__engine__outgoing_message__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "receiver_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteMessage, receiver_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "sender",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteMessage, sender),
+    &raftoral__engine__parent_execution__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_run_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteMessage, first_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "priority",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteMessage, priority),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "versioning",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteMessage, versioning),
+    &raftoral__engine__run_versioning__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_sender_imported",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteMessage, is_sender_imported),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "only_finds_child",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteMessage, only_finds_child),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__remote_message__field_indices_by_name[] = {
+  4,   /* field[4] = first_run_id */
+  7,   /* field[7] = is_sender_imported */
+  0,   /* field[0] = key */
+  1,   /* field[1] = message */
+  8,   /* field[8] = only_finds_child */
+  5,   /* field[5] = priority */
+  2,   /* field[2] = receiver_id */
+  3,   /* field[3] = sender */
+  6,   /* field[6] = versioning */
+};
+static const ProtobufCIntRange raftoral__engine__remote_message__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 9 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__remote_message__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.RemoteMessage",
+  "RemoteMessage",
+  "Raftoral__Engine__RemoteMessage",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__RemoteMessage),
+  9,
+  raftoral__engine__remote_message__field_descriptors,
+  raftoral__engine__remote_message__field_indices_by_name,
+  1,  raftoral__engine__remote_message__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__remote_message__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_descriptors[4] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageAnswer, id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "outcome",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageAnswer, outcome),
+    &raftoral__engine__message_outcome__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageAnswer, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "imported_count",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageAnswer, imported_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__message_answer__field_indices_by_name[] = {
+  0,   /* field[0] = id */
+  3,   /* field[3] = imported_count */
+  1,   /* field[1] = outcome */
+  2,   /* field[2] = run_id */
+};
+static const ProtobufCIntRange raftoral__engine__message_answer__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.MessageAnswer",
+  "MessageAnswer",
+  "Raftoral__Engine__MessageAnswer",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__MessageAnswer),
+  4,
+  raftoral__engine__message_answer__field_descriptors,
+  raftoral__engine__message_answer__field_indices_by_name,
+  1,  raftoral__engine__message_answer__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__message_answer__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__stored_answer__field_descriptors[3] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StoredAnswer, namespace_),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StoredAnswer, key),
+    &raftoral__engine__message_key__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "answer",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StoredAnswer, answer),
+    &raftoral__engine__message_answer__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__stored_answer__field_indices_by_name[] = {
+  2,   /* field[2] = answer */
+  1,   /* field[1] = key */
+  0,   /* field[0] = namespace */
+};
+static const ProtobufCIntRange raftoral__engine__stored_answer__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__stored_answer__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.StoredAnswer",
+  "StoredAnswer",
+  "Raftoral__Engine__StoredAnswer",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__StoredAnswer),
+  3,
+  raftoral__engine__stored_answer__field_descriptors,
+  raftoral__engine__stored_answer__field_indices_by_name,
+  1,  raftoral__engine__stored_answer__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__stored_answer__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__receive_message__field_descriptors[3] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ReceiveMessage, namespace_),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "remote",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ReceiveMessage, remote),
+    &raftoral__engine__remote_message__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "sent_milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ReceiveMessage, sent_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__receive_message__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = remote */
+  2,   /* field[2] = sent_milliseconds */
+};
+static const ProtobufCIntRange raftoral__engine__receive_message__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__receive_message__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ReceiveMessage",
+  "ReceiveMessage",
+  "Raftoral__Engine__ReceiveMessage",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ReceiveMessage),
+  3,
+  raftoral__engine__receive_message__field_descriptors,
+  raftoral__engine__receive_message__field_indices_by_name,
+  1,  raftoral__engine__receive_message__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__receive_message__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__answer_messages__field_descriptors[2] =
+{
+  {
+    "run",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AnswerMessages, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "answers",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__AnswerMessages, n_answers),
+    offsetof(Raftoral__Engine__AnswerMessages, answers),
+    &raftoral__engine__message_answer__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__answer_messages__field_indices_by_name[] = {
+  1,   /* field[1] = answers */
+  0,   /* field[0] = run */
+};
+static const ProtobufCIntRange raftoral__engine__answer_messages__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__answer_messages__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.AnswerMessages",
+  "AnswerMessages",
+  "Raftoral__Engine__AnswerMessages",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__AnswerMessages),
+  2,
+  raftoral__engine__answer_messages__field_descriptors,
+  raftoral__engine__answer_messages__field_indices_by_name,
+  1,  raftoral__engine__answer_messages__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__answer_messages__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__forget_answers__field_descriptors[3] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ForgetAnswers, namespace_),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "keys",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ForgetAnswers, n_keys),
+    offsetof(Raftoral__Engine__ForgetAnswers, keys),
+    &raftoral__engine__message_key__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ForgetAnswers, milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__forget_answers__field_indices_by_name[] = {
+  1,   /* field[1] = keys */
+  2,   /* field[2] = milliseconds */
+  0,   /* field[0] = namespace */
+};
+static const ProtobufCIntRange raftoral__engine__forget_answers__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__forget_answers__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ForgetAnswers",
+  "ForgetAnswers",
+  "Raftoral__Engine__ForgetAnswers",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ForgetAnswers),
+  3,
+  raftoral__engine__forget_answers__field_descriptors,
+  raftoral__engine__forget_answers__field_indices_by_name,
+  1,  raftoral__engine__forget_answers__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__forget_answers__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__child_end__field_descriptors[2] =
@@ -14361,5 +15284,43 @@ const ProtobufCEnumDescriptor raftoral__engine__activity_outcome__descriptor =
   raftoral__engine__activity_outcome__enum_values_by_name,
   1,
   raftoral__engine__activity_outcome__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue raftoral__engine__message_outcome__enum_values_by_number[7] =
+{
+  { "MESSAGE_OUTCOME_UNSPECIFIED", "RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_UNSPECIFIED", 0 },
+  { "MESSAGE_OUTCOME_DONE", "RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_DONE", 1 },
+  { "MESSAGE_OUTCOME_NOT_FOUND", "RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_NOT_FOUND", 2 },
+  { "MESSAGE_OUTCOME_NAMESPACE_NOT_FOUND", "RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_NAMESPACE_NOT_FOUND", 3 },
+  { "MESSAGE_OUTCOME_ALREADY_EXISTS", "RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_ALREADY_EXISTS", 4 },
+  { "MESSAGE_OUTCOME_INVALID_OVERRIDE", "RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_INVALID_OVERRIDE", 5 },
+  { "MESSAGE_OUTCOME_CONTINUED", "RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_CONTINUED", 6 },
+};
+static const ProtobufCIntRange raftoral__engine__message_outcome__value_ranges[] = {
+{0, 0},{0, 7}
+};
+static const ProtobufCEnumValueIndex raftoral__engine__message_outcome__enum_values_by_name[7] =
+{
+  { "MESSAGE_OUTCOME_ALREADY_EXISTS", 4 },
+  { "MESSAGE_OUTCOME_CONTINUED", 6 },
+  { "MESSAGE_OUTCOME_DONE", 1 },
+  { "MESSAGE_OUTCOME_INVALID_OVERRIDE", 5 },
+  { "MESSAGE_OUTCOME_NAMESPACE_NOT_FOUND", 3 },
+  { "MESSAGE_OUTCOME_NOT_FOUND", 2 },
+  { "MESSAGE_OUTCOME_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor raftoral__engine__message_outcome__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.engine.MessageOutcome",
+  "MessageOutcome",
+  "Raftoral__Engine__MessageOutcome",
+  "raftoral.engine",
+  7,
+  raftoral__engine__message_outcome__enum_values_by_number,
+  7,
+  raftoral__engine__message_outcome__enum_values_by_name,
+  1,
+  raftoral__engine__message_outcome__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };

@@ -142,6 +142,45 @@ public enum ActivityOutcome: ProtobufEnum {
     }
 }
 
+public enum MessageOutcome: ProtobufEnum {
+    case unspecified
+    case done
+    case notFound
+    case namespaceNotFound
+    case alreadyExists
+    case invalidOverride
+    /// An adoption has to look at a later run.
+    case continued
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .unspecified
+        case 1: self = .done
+        case 2: self = .notFound
+        case 3: self = .namespaceNotFound
+        case 4: self = .alreadyExists
+        case 5: self = .invalidOverride
+        case 6: self = .continued
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .unspecified: 0
+        case .done: 1
+        case .notFound: 2
+        case .namespaceNotFound: 3
+        case .alreadyExists: 4
+        case .invalidOverride: 5
+        case .continued: 6
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 /// What the log says about the runs that SDK workers advance. Only inputs: what follows from them is found by applying them.
 /// The time of an entry stands in its envelope.
 public indirect enum ExecutionCommand: ComparedByEncoding {
@@ -255,6 +294,12 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     /// From protocol level 8 on.
     case limitNamespace(ExecutionCommand.LimitNamespace)
     /// Likewise.
+    case receiveMessage(ExecutionCommand.ReceiveMessage)
+    /// Likewise.
+    case answerMessages(ExecutionCommand.AnswerMessages)
+    /// Likewise.
+    case forgetAnswers(ExecutionCommand.ForgetAnswers)
+    /// Likewise.
     case importSchedule(ExecutionCommand.ImportSchedule)
     /// Likewise.
     case beginImport(ExecutionCommand.BeginImport)
@@ -358,6 +403,9 @@ extension ExecutionCommand: ProtobufMessage {
         case 46: self = .reportTrouble(try FieldReader.present(raw.pointee.report_trouble, "raftoral.engine.ExecutionCommand.report_trouble"))
         case 200: self = .expireRuns(try FieldReader.present(raw.pointee.expire_runs, "raftoral.engine.ExecutionCommand.expire_runs"))
         case 170: self = .limitNamespace(try FieldReader.present(raw.pointee.limit_namespace, "raftoral.engine.ExecutionCommand.limit_namespace"))
+        case 310: self = .receiveMessage(try FieldReader.present(raw.pointee.receive_message, "raftoral.engine.ExecutionCommand.receive_message"))
+        case 311: self = .answerMessages(try FieldReader.present(raw.pointee.answer_messages, "raftoral.engine.ExecutionCommand.answer_messages"))
+        case 312: self = .forgetAnswers(try FieldReader.present(raw.pointee.forget_answers, "raftoral.engine.ExecutionCommand.forget_answers"))
         case 190: self = .importSchedule(try FieldReader.present(raw.pointee.import_schedule, "raftoral.engine.ExecutionCommand.import_schedule"))
         case 180: self = .beginImport(try FieldReader.present(raw.pointee.begin_import, "raftoral.engine.ExecutionCommand.begin_import"))
         case 181: self = .updateImport(try FieldReader.present(raw.pointee.update_import, "raftoral.engine.ExecutionCommand.update_import"))
@@ -377,6 +425,9 @@ extension ExecutionCommand: ProtobufMessage {
     public func write(to writer: inout FieldWriter) {
         switch self {
         case .copySettings(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(330, since: mark) }
+        case .forgetAnswers(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(312, since: mark) }
+        case .answerMessages(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(311, since: mark) }
+        case .receiveMessage(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(310, since: mark) }
         case .dropStrays(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(300, since: mark) }
         case .changeRegistry(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(220, since: mark) }
         case .endSplit(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(211, since: mark) }
@@ -595,8 +646,9 @@ extension ExecutionCommand {
             @usableFromInline var parent: Optional<ParentExecution>
             @usableFromInline var former: Optional<FormerRun>
             @usableFromInline var function: Optional<FunctionState>
+            @usableFromInline var inherited: Optional<RunVersioning>
             @usableFromInline var outcome: Optional<ScheduleOutcome>
-            init(runID: String, request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest?, update: Temporal.UpdateWorkflowExecutionRequest?, parent: ParentExecution?, former: FormerRun?, function: FunctionState?, outcome: ScheduleOutcome?) {
+            init(runID: String, request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest?, update: Temporal.UpdateWorkflowExecutionRequest?, parent: ParentExecution?, former: FormerRun?, function: FunctionState?, inherited: RunVersioning?, outcome: ScheduleOutcome?) {
                 self.runID = runID
                 self.request = request
                 self.signal = signal
@@ -604,6 +656,7 @@ extension ExecutionCommand {
                 self.parent = parent
                 self.former = former
                 self.function = function
+                self.inherited = inherited
                 self.outcome = outcome
             }
         }
@@ -642,18 +695,23 @@ extension ExecutionCommand {
             _read { yield _fields.function }
             _modify { _own(); yield &_fields.function }
         }
+        /// From a parent in another shard.
+        @inlinable public var inherited: RunVersioning? {
+            _read { yield _fields.inherited }
+            _modify { _own(); yield &_fields.inherited }
+        }
         /// Of the earlier runs of its schedule.
         @inlinable public var outcome: ScheduleOutcome? {
             _read { yield _fields.outcome }
             _modify { _own(); yield &_fields.outcome }
         }
 
-        public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, outcome: ScheduleOutcome? = nil) {
-            _fields = Fields(runID: runID, request: request, signal: signal, update: update, parent: parent, former: former, function: function, outcome: outcome)
+        public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil) {
+            _fields = Fields(runID: runID, request: request, signal: signal, update: update, parent: parent, former: former, function: function, inherited: inherited, outcome: outcome)
         }
 
         @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(runID: _fields.runID, request: _fields.request, signal: _fields.signal, update: _fields.update, parent: _fields.parent, former: _fields.former, function: _fields.function, outcome: _fields.outcome) }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(runID: _fields.runID, request: _fields.request, signal: _fields.signal, update: _fields.update, parent: _fields.parent, former: _fields.former, function: _fields.function, inherited: _fields.inherited, outcome: _fields.outcome) }
         public static func == (one: Self, other: Self) -> Bool { FieldWriter.encode { one.write(to: &$0) } == FieldWriter.encode { other.write(to: &$0) } }
     }
 }
@@ -671,11 +729,13 @@ extension ExecutionCommand.Start: ProtobufMapped {
             parent: try FieldReader.message(raw.pointee.parent),
             former: try FieldReader.message(raw.pointee.former),
             function: try FieldReader.message(raw.pointee.function),
+            inherited: try FieldReader.message(raw.pointee.inherited),
             outcome: try FieldReader.message(raw.pointee.outcome))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.inherited { do { let mark = writer.count; value.write(to: &writer); writer.header(310, since: mark) } }
         if let value = self.outcome { do { let mark = writer.count; value.write(to: &writer); writer.header(100, since: mark) } }
         if let value = self.function { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
         if let value = self.former { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
@@ -856,16 +916,19 @@ public struct MachineState: ComparedByEncoding {
     public var split: Optional<SplitRecord>
     /// The groups whose logs this one continues, the oldest first.
     public var origins: [GroupOrigin]
+    /// Messages from other groups that were sent earlier are refused.
+    public var watermarkMilliseconds: Int64
     /// The namespace `default` is in another group.
     public var lacksDefault: Bool
 
-    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], lacksDefault: Bool = false) {
+    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], watermarkMilliseconds: Int64 = 0, lacksDefault: Bool = false) {
         self.level = level
         self.highestNamespace = highestNamespace
         self.newestForgotten = newestForgotten
         self.rewoundIndex = rewoundIndex
         self.split = split
         self.origins = origins
+        self.watermarkMilliseconds = watermarkMilliseconds
         self.lacksDefault = lacksDefault
     }
 }
@@ -891,11 +954,13 @@ extension MachineState: ProtobufMessage {
             rewoundIndex: try FieldReader.identifier(raw.pointee.rewound_index, "raftoral.engine.MachineState.rewound_index"),
             split: try FieldReader.message(raw.pointee.split),
             origins: try FieldReader.list(raw.pointee.n_origins, raw.pointee.origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.MachineState.origins") },
+            watermarkMilliseconds: raw.pointee.watermark_milliseconds,
             lacksDefault: raw.pointee.lacks_default != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.watermarkMilliseconds != 0 { writer.varint(310, UInt64(truncatingIfNeeded: self.watermarkMilliseconds)) }
         if self.lacksDefault { writer.varint(212, self.lacksDefault ? 1 : 0) }
         for element in self.origins.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(211, since: mark) } }
         if let value = self.split { do { let mark = writer.count; value.write(to: &writer); writer.header(210, since: mark) } }
@@ -3807,6 +3872,8 @@ public struct ExecutionState: ComparedByEncoding {
     public var root: Optional<Temporal.WorkflowExecution>
     public var children: [PendingChild]
     public var outbox: [OutgoingMessage]
+    /// From protocol level 8 on.
+    public var remoteOutbox: [RemoteMessage]
     /// In the order in which they came.
     public var updates: [WorkflowUpdate]
     /// Of the runs of a cron schedule.
@@ -3881,7 +3948,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -3906,6 +3973,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.root = root
         self.children = children
         self.outbox = outbox
+        self.remoteOutbox = remoteOutbox
         self.updates = updates
         self.lastCompletionResult = lastCompletionResult
         self.resetRun = resetRun
@@ -4006,6 +4074,7 @@ extension ExecutionState: ProtobufMessage {
             root: try FieldReader.message(raw.pointee.root),
             children: try FieldReader.list(raw.pointee.n_children, raw.pointee.children) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.children") },
             outbox: try FieldReader.list(raw.pointee.n_outbox, raw.pointee.outbox) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.outbox") },
+            remoteOutbox: try FieldReader.list(raw.pointee.n_remote_outbox, raw.pointee.remote_outbox) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.remote_outbox") },
             updates: try FieldReader.list(raw.pointee.n_updates, raw.pointee.updates) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.updates") },
             lastCompletionResult: FieldReader.bytes(raw.pointee.last_completion_result),
             resetRun: try FieldReader.identifier(raw.pointee.reset_run, "raftoral.engine.ExecutionState.reset_run"),
@@ -4049,6 +4118,7 @@ extension ExecutionState: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.remoteOutbox.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(310, since: mark) } }
         if !self.takenDeliveries.isEmpty { let mark = writer.count; for element in self.takenDeliveries.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(220, since: mark) }
         if self.groupID.rawValue != 0 { writer.varint(210, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
         if let value = self.transfer { do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) } }
@@ -4650,6 +4720,354 @@ extension OutgoingMessage.Content {
         case 80: .completion(try FieldReader.present(raw.pointee.completion, "raftoral.engine.OutgoingMessage.completion"))
         default: nil
         }
+    }
+}
+
+/// Names a message between shards in all its repetitions.
+public struct MessageKey: ComparedByEncoding {
+    public var id: Int64
+    public var senderHash: UInt64
+    public var receiverHash: UInt64
+
+    public init(id: Int64 = 0, senderHash: UInt64 = 0, receiverHash: UInt64 = 0) {
+        self.id = id
+        self.senderHash = senderHash
+        self.receiverHash = receiverHash
+    }
+}
+
+extension MessageKey: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__MessageKey
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__message_key__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.MessageKey" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__message_key__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            id: raw.pointee.id,
+            senderHash: raw.pointee.sender_hash,
+            receiverHash: raw.pointee.receiver_hash)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.receiverHash != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.receiverHash)) }
+        if self.senderHash != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.senderHash)) }
+        if self.id != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.id)) }
+    }
+}
+
+/// A message for another shard, with all that its receiver has to know of the sender.
+public struct RemoteMessage: ComparedByEncoding {
+    @usableFromInline final class Fields: @unchecked Sendable {
+        @usableFromInline var key: MessageKey
+        @usableFromInline var message: OutgoingMessage
+        @usableFromInline var receiverID: String
+        @usableFromInline var sender: ParentExecution
+        @usableFromInline var firstRunID: String
+        @usableFromInline var priority: [UInt8]
+        @usableFromInline var versioning: Optional<RunVersioning>
+        @usableFromInline var isSenderImported: Bool
+        @usableFromInline var onlyFindsChild: Bool
+        init(key: MessageKey, message: OutgoingMessage, receiverID: String, sender: ParentExecution, firstRunID: String, priority: [UInt8], versioning: RunVersioning?, isSenderImported: Bool, onlyFindsChild: Bool) {
+            self.key = key
+            self.message = message
+            self.receiverID = receiverID
+            self.sender = sender
+            self.firstRunID = firstRunID
+            self.priority = priority
+            self.versioning = versioning
+            self.isSenderImported = isSenderImported
+            self.onlyFindsChild = onlyFindsChild
+        }
+    }
+
+    @usableFromInline var _fields: Fields
+    @inlinable public var key: MessageKey {
+        _read { yield _fields.key }
+        _modify { _own(); yield &_fields.key }
+    }
+    @inlinable public var message: OutgoingMessage {
+        _read { yield _fields.message }
+        _modify { _own(); yield &_fields.message }
+    }
+    /// Of a workflow; empty: it is for the shard itself.
+    @inlinable public var receiverID: String {
+        _read { yield _fields.receiverID }
+        _modify { _own(); yield &_fields.receiverID }
+    }
+    @inlinable public var sender: ParentExecution {
+        _read { yield _fields.sender }
+        _modify { _own(); yield &_fields.sender }
+    }
+    /// Of the sender's chain.
+    @inlinable public var firstRunID: String {
+        _read { yield _fields.firstRunID }
+        _modify { _own(); yield &_fields.firstRunID }
+    }
+    /// For the start of a child.
+    /// of the parent.
+    @inlinable public var priority: [UInt8] {
+        _read { yield _fields.priority }
+        _modify { _own(); yield &_fields.priority }
+    }
+    /// That the child inherits.
+    @inlinable public var versioning: RunVersioning? {
+        _read { yield _fields.versioning }
+        _modify { _own(); yield &_fields.versioning }
+    }
+    /// The source of the import may have started the child.
+    @inlinable public var isSenderImported: Bool {
+        _read { yield _fields.isSenderImported }
+        _modify { _own(); yield &_fields.isSenderImported }
+    }
+    /// The parent has ended, so no new child begins.
+    @inlinable public var onlyFindsChild: Bool {
+        _read { yield _fields.onlyFindsChild }
+        _modify { _own(); yield &_fields.onlyFindsChild }
+    }
+
+    public init(key: MessageKey, message: OutgoingMessage, receiverID: String = "", sender: ParentExecution, firstRunID: String = "", priority: [UInt8] = [], versioning: RunVersioning? = nil, isSenderImported: Bool = false, onlyFindsChild: Bool = false) {
+        _fields = Fields(key: key, message: message, receiverID: receiverID, sender: sender, firstRunID: firstRunID, priority: priority, versioning: versioning, isSenderImported: isSenderImported, onlyFindsChild: onlyFindsChild)
+    }
+
+    @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(key: _fields.key, message: _fields.message, receiverID: _fields.receiverID, sender: _fields.sender, firstRunID: _fields.firstRunID, priority: _fields.priority, versioning: _fields.versioning, isSenderImported: _fields.isSenderImported, onlyFindsChild: _fields.onlyFindsChild) }
+}
+
+extension RemoteMessage: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__RemoteMessage
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__remote_message__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.RemoteMessage" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__remote_message__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            key: try FieldReader.messageOrBlank(raw.pointee.key),
+            message: try FieldReader.messageOrBlank(raw.pointee.message),
+            receiverID: try FieldReader.text(raw.pointee.receiver_id, "raftoral.engine.RemoteMessage.receiver_id"),
+            sender: try FieldReader.messageOrBlank(raw.pointee.sender),
+            firstRunID: try FieldReader.text(raw.pointee.first_run_id, "raftoral.engine.RemoteMessage.first_run_id"),
+            priority: FieldReader.bytes(raw.pointee.priority),
+            versioning: try FieldReader.message(raw.pointee.versioning),
+            isSenderImported: raw.pointee.is_sender_imported != 0,
+            onlyFindsChild: raw.pointee.only_finds_child != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.onlyFindsChild { writer.varint(9, self.onlyFindsChild ? 1 : 0) }
+        if self.isSenderImported { writer.varint(8, self.isSenderImported ? 1 : 0) }
+        if let value = self.versioning { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if !self.priority.isEmpty { writer.bytes(6, self.priority) }
+        if !self.firstRunID.isEmpty { writer.text(5, self.firstRunID) }
+        do { let mark = writer.count; self.sender.write(to: &writer); writer.header(4, since: mark) }
+        if !self.receiverID.isEmpty { writer.text(3, self.receiverID) }
+        do { let mark = writer.count; self.message.write(to: &writer); writer.header(2, since: mark) }
+        do { let mark = writer.count; self.key.write(to: &writer); writer.header(1, since: mark) }
+    }
+}
+
+/// What has become of a message. Its receiver keeps this in memory, so it has no payloads.
+public struct MessageAnswer: ComparedByEncoding {
+    public var id: Int64
+    public var outcome: MessageOutcome
+    /// That was started, or at which an adoption continues.
+    public var runID: String
+    /// As in Adoption.
+    public var importedCount: Int32
+
+    public init(id: Int64 = 0, outcome: MessageOutcome = .unspecified, runID: String = "", importedCount: Int32 = 0) {
+        self.id = id
+        self.outcome = outcome
+        self.runID = runID
+        self.importedCount = importedCount
+    }
+}
+
+extension MessageAnswer: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__MessageAnswer
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__message_answer__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.MessageAnswer" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__message_answer__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            id: raw.pointee.id,
+            outcome: MessageOutcome(rawValue: Int32(truncatingIfNeeded: raw.pointee.outcome.rawValue)),
+            runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.MessageAnswer.run_id"),
+            importedCount: raw.pointee.imported_count)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.importedCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.importedCount)) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if self.outcome.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.outcome.rawValue)) }
+        if self.id != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.id)) }
+    }
+}
+
+public struct StoredAnswer: ComparedByEncoding {
+    public var namespace: UInt32
+    public var key: MessageKey
+    public var answer: MessageAnswer
+
+    public init(namespace: UInt32 = 0, key: MessageKey, answer: MessageAnswer) {
+        self.namespace = namespace
+        self.key = key
+        self.answer = answer
+    }
+}
+
+extension StoredAnswer: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__StoredAnswer
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__stored_answer__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.StoredAnswer" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__stored_answer__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: raw.pointee.namespace_,
+            key: try FieldReader.messageOrBlank(raw.pointee.key),
+            answer: try FieldReader.messageOrBlank(raw.pointee.answer))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.answer.write(to: &writer); writer.header(3, since: mark) }
+        do { let mark = writer.count; self.key.write(to: &writer); writer.header(2, since: mark) }
+        if self.namespace != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.namespace)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// The receiver's half of a message from another shard.
+    public struct ReceiveMessage: Equatable, Sendable {
+        /// Its number, because another namespace may take the name.
+        public var namespace: UInt32
+        public var remote: RemoteMessage
+        /// Of the newest entry of a state in which the sender had no answer.
+        public var sentMilliseconds: Int64
+
+        public init(namespace: UInt32 = 0, remote: RemoteMessage, sentMilliseconds: Int64 = 0) {
+            self.namespace = namespace
+            self.remote = remote
+            self.sentMilliseconds = sentMilliseconds
+        }
+    }
+}
+
+extension ExecutionCommand.ReceiveMessage: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ReceiveMessage
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__receive_message__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: raw.pointee.namespace_,
+            remote: try FieldReader.messageOrBlank(raw.pointee.remote),
+            sentMilliseconds: raw.pointee.sent_milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.sentMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.sentMilliseconds)) }
+        do { let mark = writer.count; self.remote.write(to: &writer); writer.header(2, since: mark) }
+        if self.namespace != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.namespace)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// The sender's half.
+    public struct AnswerMessages: Equatable, Sendable {
+        /// 0: a feature has sent them in the namespace of the entry.
+        public var run: LogIndex
+        public var answers: [MessageAnswer]
+
+        public init(run: LogIndex = 0, answers: [MessageAnswer] = []) {
+            self.run = run
+            self.answers = answers
+        }
+    }
+}
+
+extension ExecutionCommand.AnswerMessages: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__AnswerMessages
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__answer_messages__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.AnswerMessages.run"),
+            answers: try FieldReader.list(raw.pointee.n_answers, raw.pointee.answers) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.AnswerMessages.answers") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.answers.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// The senders have applied these answers.
+    public struct ForgetAnswers: Equatable, Sendable {
+        public var namespace: UInt32
+        public var keys: [MessageKey]
+        /// No copy of the messages was sent later.
+        public var milliseconds: Int64
+
+        public init(namespace: UInt32 = 0, keys: [MessageKey] = [], milliseconds: Int64 = 0) {
+            self.namespace = namespace
+            self.keys = keys
+            self.milliseconds = milliseconds
+        }
+    }
+}
+
+extension ExecutionCommand.ForgetAnswers: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ForgetAnswers
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__forget_answers__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: raw.pointee.namespace_,
+            keys: try FieldReader.list(raw.pointee.n_keys, raw.pointee.keys) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ForgetAnswers.keys") },
+            milliseconds: raw.pointee.milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.milliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.milliseconds)) }
+        for element in self.keys.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if self.namespace != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.namespace)) }
     }
 }
 

@@ -17,7 +17,7 @@ struct StateChecksums: Sendable {
     private static let tables = [
         "engine", "namespaces WHERE record IS NOT NULL", "variables", "reset_pieces", "nexus_endpoints", "nexus_key",
         "batch_jobs", "deployments", "version_counts", "schedules", "schedule_definitions", "schedule_outcomes",
-        "fence", "time_zones",
+        "fence", "time_zones", "message_answers",
         "slot_counts WHERE namespace NOT IN (SELECT number FROM namespaces WHERE record IS NULL)",
     ]
 

@@ -141,7 +141,7 @@ package final class TaskDispatcher {
                 for call in drop(queues.values.filter { $0.key.namespace == number }.ordered { $0.key < $1.key }) {
                     call.fail(.notFound, "the namespace has been deleted")
                 }
-            case .updateRejected, .updateAborted, .queryAnnounced, .nexusChanged: continue
+            case .updateRejected, .updateAborted, .queryAnnounced, .nexusChanged, .hasRemoteMessages: continue
             }
         }
     }

@@ -120,6 +120,13 @@ typedef struct Raftoral__Engine__FunctionState Raftoral__Engine__FunctionState;
 typedef struct Raftoral__Engine__ParentExecution Raftoral__Engine__ParentExecution;
 typedef struct Raftoral__Engine__PendingChild Raftoral__Engine__PendingChild;
 typedef struct Raftoral__Engine__OutgoingMessage Raftoral__Engine__OutgoingMessage;
+typedef struct Raftoral__Engine__MessageKey Raftoral__Engine__MessageKey;
+typedef struct Raftoral__Engine__RemoteMessage Raftoral__Engine__RemoteMessage;
+typedef struct Raftoral__Engine__MessageAnswer Raftoral__Engine__MessageAnswer;
+typedef struct Raftoral__Engine__StoredAnswer Raftoral__Engine__StoredAnswer;
+typedef struct Raftoral__Engine__ReceiveMessage Raftoral__Engine__ReceiveMessage;
+typedef struct Raftoral__Engine__AnswerMessages Raftoral__Engine__AnswerMessages;
+typedef struct Raftoral__Engine__ForgetAnswers Raftoral__Engine__ForgetAnswers;
 typedef struct Raftoral__Engine__ChildEnd Raftoral__Engine__ChildEnd;
 typedef struct Raftoral__Engine__Adoption Raftoral__Engine__Adoption;
 typedef struct Raftoral__Engine__ParentClosed Raftoral__Engine__ParentClosed;
@@ -174,6 +181,19 @@ typedef enum _Raftoral__Engine__ActivityOutcome {
   RAFTORAL__ENGINE__ACTIVITY_OUTCOME__ACTIVITY_OUTCOME_CANCELED = 2
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__ACTIVITY_OUTCOME)
 } Raftoral__Engine__ActivityOutcome;
+typedef enum _Raftoral__Engine__MessageOutcome {
+  RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_UNSPECIFIED = 0,
+  RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_DONE = 1,
+  RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_NOT_FOUND = 2,
+  RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_NAMESPACE_NOT_FOUND = 3,
+  RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_ALREADY_EXISTS = 4,
+  RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_INVALID_OVERRIDE = 5,
+  /*
+   * an adoption has to look at a later run
+   */
+  RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_CONTINUED = 6
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__MESSAGE_OUTCOME)
+} Raftoral__Engine__MessageOutcome;
 
 /* --- messages --- */
 
@@ -244,6 +264,9 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_REPORT_TROUBLE = 46,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_EXPIRE_RUNS = 200,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_LIMIT_NAMESPACE = 170,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RECEIVE_MESSAGE = 310,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANSWER_MESSAGES = 311,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_FORGET_ANSWERS = 312,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_IMPORT_SCHEDULE = 190,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_BEGIN_IMPORT = 180,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_UPDATE_IMPORT = 181,
@@ -467,6 +490,18 @@ struct  Raftoral__Engine__ExecutionCommand
     /*
      * likewise
      */
+    Raftoral__Engine__ReceiveMessage *receive_message;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__AnswerMessages *answer_messages;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__ForgetAnswers *forget_answers;
+    /*
+     * likewise
+     */
     Raftoral__Engine__ImportSchedule *import_schedule;
     /*
      * likewise
@@ -606,13 +641,17 @@ struct  Raftoral__Engine__StartExecution
    */
   Raftoral__Engine__FunctionState *function;
   /*
+   * from a parent in another shard
+   */
+  Raftoral__Engine__RunVersioning *inherited;
+  /*
    * of the earlier runs of its schedule
    */
   Raftoral__Engine__ScheduleOutcome *outcome;
 };
 #define RAFTORAL__ENGINE__START_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_execution__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, NULL, NULL, NULL, NULL, NULL, NULL }
+    , (char *)protobuf_c_empty_string, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL }
 
 
 /*
@@ -730,13 +769,17 @@ struct  Raftoral__Engine__MachineState
   size_t n_origins;
   Raftoral__Engine__GroupOrigin **origins;
   /*
+   * messages from other groups that were sent earlier are refused
+   */
+  int64_t watermark_milliseconds;
+  /*
    * the namespace `default` is in another group
    */
   protobuf_c_boolean lacks_default;
 };
 #define RAFTORAL__ENGINE__MACHINE_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__machine_state__descriptor) \
-    , 0, 0, 0, 0, NULL, 0,NULL, 0 }
+    , 0, 0, 0, 0, NULL, 0,NULL, 0, 0 }
 
 
 /*
@@ -2329,6 +2372,11 @@ struct  Raftoral__Engine__ExecutionState
   size_t n_outbox;
   Raftoral__Engine__OutgoingMessage **outbox;
   /*
+   * from protocol level 8 on
+   */
+  size_t n_remote_outbox;
+  Raftoral__Engine__RemoteMessage **remote_outbox;
+  /*
    * in the order in which they came
    */
   size_t n_updates;
@@ -2492,7 +2540,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -2678,6 +2726,155 @@ struct  Raftoral__Engine__OutgoingMessage
 #define RAFTORAL__ENGINE__OUTGOING_MESSAGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__outgoing_message__descriptor) \
     , 0, {0,NULL}, NULL, RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT__NOT_SET, {0} }
+
+
+/*
+ * Names a message between shards in all its repetitions.
+ */
+struct  Raftoral__Engine__MessageKey
+{
+  ProtobufCMessage base;
+  int64_t id;
+  uint64_t sender_hash;
+  uint64_t receiver_hash;
+};
+#define RAFTORAL__ENGINE__MESSAGE_KEY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__message_key__descriptor) \
+    , 0, 0, 0 }
+
+
+/*
+ * A message for another shard, with all that its receiver has to know of the sender.
+ */
+struct  Raftoral__Engine__RemoteMessage
+{
+  ProtobufCMessage base;
+  Raftoral__Engine__MessageKey *key;
+  Raftoral__Engine__OutgoingMessage *message;
+  /*
+   * of a workflow; empty: it is for the shard itself
+   */
+  char *receiver_id;
+  Raftoral__Engine__ParentExecution *sender;
+  /*
+   * of the sender's chain
+   */
+  char *first_run_id;
+  /*
+   * For the start of a child.
+   */
+  /*
+   * of the parent
+   */
+  ProtobufCBinaryData priority;
+  /*
+   * that the child inherits
+   */
+  Raftoral__Engine__RunVersioning *versioning;
+  /*
+   * the source of the import may have started the child
+   */
+  protobuf_c_boolean is_sender_imported;
+  /*
+   * the parent has ended, so no new child begins
+   */
+  protobuf_c_boolean only_finds_child;
+};
+#define RAFTORAL__ENGINE__REMOTE_MESSAGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__remote_message__descriptor) \
+    , NULL, NULL, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, 0, 0 }
+
+
+/*
+ * What has become of a message. Its receiver keeps this in memory, so it has no payloads.
+ */
+struct  Raftoral__Engine__MessageAnswer
+{
+  ProtobufCMessage base;
+  int64_t id;
+  Raftoral__Engine__MessageOutcome outcome;
+  /*
+   * that was started, or at which an adoption continues
+   */
+  char *run_id;
+  /*
+   * as in Adoption
+   */
+  int32_t imported_count;
+};
+#define RAFTORAL__ENGINE__MESSAGE_ANSWER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__message_answer__descriptor) \
+    , 0, RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_UNSPECIFIED, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__Engine__StoredAnswer
+{
+  ProtobufCMessage base;
+  uint32_t namespace_;
+  Raftoral__Engine__MessageKey *key;
+  Raftoral__Engine__MessageAnswer *answer;
+};
+#define RAFTORAL__ENGINE__STORED_ANSWER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__stored_answer__descriptor) \
+    , 0, NULL, NULL }
+
+
+/*
+ * The receiver's half of a message from another shard.
+ */
+struct  Raftoral__Engine__ReceiveMessage
+{
+  ProtobufCMessage base;
+  /*
+   * its number, because another namespace may take the name
+   */
+  uint32_t namespace_;
+  Raftoral__Engine__RemoteMessage *remote;
+  /*
+   * of the newest entry of a state in which the sender had no answer
+   */
+  int64_t sent_milliseconds;
+};
+#define RAFTORAL__ENGINE__RECEIVE_MESSAGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__receive_message__descriptor) \
+    , 0, NULL, 0 }
+
+
+/*
+ * The sender's half.
+ */
+struct  Raftoral__Engine__AnswerMessages
+{
+  ProtobufCMessage base;
+  /*
+   * 0: a feature has sent them in the namespace of the entry
+   */
+  uint64_t run;
+  size_t n_answers;
+  Raftoral__Engine__MessageAnswer **answers;
+};
+#define RAFTORAL__ENGINE__ANSWER_MESSAGES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__answer_messages__descriptor) \
+    , 0, 0,NULL }
+
+
+/*
+ * The senders have applied these answers.
+ */
+struct  Raftoral__Engine__ForgetAnswers
+{
+  ProtobufCMessage base;
+  uint32_t namespace_;
+  size_t n_keys;
+  Raftoral__Engine__MessageKey **keys;
+  /*
+   * no copy of the messages was sent later
+   */
+  int64_t milliseconds;
+};
+#define RAFTORAL__ENGINE__FORGET_ANSWERS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__forget_answers__descriptor) \
+    , 0, 0,NULL, 0 }
 
 
 struct  Raftoral__Engine__ChildEnd
@@ -4546,6 +4743,139 @@ Raftoral__Engine__OutgoingMessage *
 void   raftoral__engine__outgoing_message__free_unpacked
                      (Raftoral__Engine__OutgoingMessage *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__MessageKey methods */
+void   raftoral__engine__message_key__init
+                     (Raftoral__Engine__MessageKey         *message);
+size_t raftoral__engine__message_key__get_packed_size
+                     (const Raftoral__Engine__MessageKey   *message);
+size_t raftoral__engine__message_key__pack
+                     (const Raftoral__Engine__MessageKey   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__message_key__pack_to_buffer
+                     (const Raftoral__Engine__MessageKey   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__MessageKey *
+       raftoral__engine__message_key__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__message_key__free_unpacked
+                     (Raftoral__Engine__MessageKey *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__RemoteMessage methods */
+void   raftoral__engine__remote_message__init
+                     (Raftoral__Engine__RemoteMessage         *message);
+size_t raftoral__engine__remote_message__get_packed_size
+                     (const Raftoral__Engine__RemoteMessage   *message);
+size_t raftoral__engine__remote_message__pack
+                     (const Raftoral__Engine__RemoteMessage   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__remote_message__pack_to_buffer
+                     (const Raftoral__Engine__RemoteMessage   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__RemoteMessage *
+       raftoral__engine__remote_message__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__remote_message__free_unpacked
+                     (Raftoral__Engine__RemoteMessage *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__MessageAnswer methods */
+void   raftoral__engine__message_answer__init
+                     (Raftoral__Engine__MessageAnswer         *message);
+size_t raftoral__engine__message_answer__get_packed_size
+                     (const Raftoral__Engine__MessageAnswer   *message);
+size_t raftoral__engine__message_answer__pack
+                     (const Raftoral__Engine__MessageAnswer   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__message_answer__pack_to_buffer
+                     (const Raftoral__Engine__MessageAnswer   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__MessageAnswer *
+       raftoral__engine__message_answer__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__message_answer__free_unpacked
+                     (Raftoral__Engine__MessageAnswer *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__StoredAnswer methods */
+void   raftoral__engine__stored_answer__init
+                     (Raftoral__Engine__StoredAnswer         *message);
+size_t raftoral__engine__stored_answer__get_packed_size
+                     (const Raftoral__Engine__StoredAnswer   *message);
+size_t raftoral__engine__stored_answer__pack
+                     (const Raftoral__Engine__StoredAnswer   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__stored_answer__pack_to_buffer
+                     (const Raftoral__Engine__StoredAnswer   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__StoredAnswer *
+       raftoral__engine__stored_answer__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__stored_answer__free_unpacked
+                     (Raftoral__Engine__StoredAnswer *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ReceiveMessage methods */
+void   raftoral__engine__receive_message__init
+                     (Raftoral__Engine__ReceiveMessage         *message);
+size_t raftoral__engine__receive_message__get_packed_size
+                     (const Raftoral__Engine__ReceiveMessage   *message);
+size_t raftoral__engine__receive_message__pack
+                     (const Raftoral__Engine__ReceiveMessage   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__receive_message__pack_to_buffer
+                     (const Raftoral__Engine__ReceiveMessage   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ReceiveMessage *
+       raftoral__engine__receive_message__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__receive_message__free_unpacked
+                     (Raftoral__Engine__ReceiveMessage *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__AnswerMessages methods */
+void   raftoral__engine__answer_messages__init
+                     (Raftoral__Engine__AnswerMessages         *message);
+size_t raftoral__engine__answer_messages__get_packed_size
+                     (const Raftoral__Engine__AnswerMessages   *message);
+size_t raftoral__engine__answer_messages__pack
+                     (const Raftoral__Engine__AnswerMessages   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__answer_messages__pack_to_buffer
+                     (const Raftoral__Engine__AnswerMessages   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__AnswerMessages *
+       raftoral__engine__answer_messages__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__answer_messages__free_unpacked
+                     (Raftoral__Engine__AnswerMessages *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ForgetAnswers methods */
+void   raftoral__engine__forget_answers__init
+                     (Raftoral__Engine__ForgetAnswers         *message);
+size_t raftoral__engine__forget_answers__get_packed_size
+                     (const Raftoral__Engine__ForgetAnswers   *message);
+size_t raftoral__engine__forget_answers__pack
+                     (const Raftoral__Engine__ForgetAnswers   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__forget_answers__pack_to_buffer
+                     (const Raftoral__Engine__ForgetAnswers   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ForgetAnswers *
+       raftoral__engine__forget_answers__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__forget_answers__free_unpacked
+                     (Raftoral__Engine__ForgetAnswers *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ChildEnd methods */
 void   raftoral__engine__child_end__init
                      (Raftoral__Engine__ChildEnd         *message);
@@ -4973,6 +5303,27 @@ typedef void (*Raftoral__Engine__PendingChild_Closure)
 typedef void (*Raftoral__Engine__OutgoingMessage_Closure)
                  (const Raftoral__Engine__OutgoingMessage *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__MessageKey_Closure)
+                 (const Raftoral__Engine__MessageKey *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__RemoteMessage_Closure)
+                 (const Raftoral__Engine__RemoteMessage *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__MessageAnswer_Closure)
+                 (const Raftoral__Engine__MessageAnswer *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__StoredAnswer_Closure)
+                 (const Raftoral__Engine__StoredAnswer *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__ReceiveMessage_Closure)
+                 (const Raftoral__Engine__ReceiveMessage *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__AnswerMessages_Closure)
+                 (const Raftoral__Engine__AnswerMessages *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__ForgetAnswers_Closure)
+                 (const Raftoral__Engine__ForgetAnswers *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__ChildEnd_Closure)
                  (const Raftoral__Engine__ChildEnd *message,
                   void *closure_data);
@@ -5008,6 +5359,7 @@ extern const ProtobufCEnumDescriptor    raftoral__engine__queue_kind__descriptor
 extern const ProtobufCEnumDescriptor    raftoral__engine__loan_step__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__stub_task__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__activity_outcome__descriptor;
+extern const ProtobufCEnumDescriptor    raftoral__engine__message_outcome__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__task_token__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor;
@@ -5099,6 +5451,13 @@ extern const ProtobufCMessageDescriptor raftoral__engine__function_state__descri
 extern const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__message_key__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__remote_message__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__stored_answer__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__receive_message__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__answer_messages__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__forget_answers__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__child_end__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__adoption__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__parent_closed__descriptor;

@@ -1,0 +1,117 @@
+import RaftoralBase
+import RaftoralEngineMessages
+import RaftoralTemporalMessages
+
+/// Whom a message is for.
+enum MessageReceiver {
+    case workflow(String)
+    /// The shard itself that has the hash. That of the home is 0.
+    case hash(UInt64)
+}
+
+// What each kind of message does when it crosses groups: where it goes, what its receiver does, and what its sender does then.
+extension OutboxPart {
+    /// Nil: the message stays in this group.
+    func receiver(of content: OutgoingMessage.Content) -> MessageReceiver? {
+        switch content {
+        case .startChild(let child): .workflow(child.workflowID)
+        case .signal(let signal): .workflow(signal.execution?.workflowID ?? "")
+        case .cancel(let cancel): .workflow(cancel.workflowID)
+        case .childEnd(let end):
+            run.children.isLoss(end) ? nil : run.state.parent.map { .workflow($0.execution.workflowID) }
+        case .parentClosed(let closed): .workflow(closed.child.workflowID)
+        case .adoption(let adoption): .workflow(adoption.child.execution.workflowID)
+        case .loan: nil
+        case .completion: nil
+        }
+    }
+}
+
+extension RemoteMessage {
+    /// The runs that `act` looks up, besides the newest one of `receiverID`.
+    var otherReceivers: [RunName] {
+        func name(_ runID: String?) -> [RunName] { runID.flatMap { $0.isEmpty ? nil : [.runID(UTF8Key($0))] } ?? [] }
+        return switch message.content {
+        case .signal(let signal): name(signal.execution?.runID)
+        case .cancel(let cancel): name(cancel.runID)
+        case .childEnd(let end): [.index(end.run)]
+        case .parentClosed(let closed): name(closed.child.runID)
+        case .adoption(let adoption): name(adoption.runID)
+        default: []
+        }
+    }
+}
+
+extension Deliveries {
+    /// The receiver's half, which runs once. Nil: the message has to wait, and has changed nothing.
+    func act(on remote: RemoteMessage, _ change: inout Change) -> MessageAnswer? {
+        switch remote.message.content {
+        case .startChild(let child): return start(child, remote, &change)
+        case .signal(let signal):
+            return mustWait(signal, of: remote.sender) ? nil : deliver(signal, from: remote.sender, &change)
+        case .cancel(let cancel): return deliver(cancel, from: remote.sender, &change)
+        case .childEnd(let end): return deliver(end, remote, &change)
+        case .parentClosed(let closed): deliver(closed, from: remote.sender, &change)
+        case .adoption(let adoption): return engine.resets.act(on: adoption, by: remote.sender.run, &change)
+        case .loan: break
+        case .completion, nil: break
+        }
+        return MessageAnswer(outcome: .done)
+    }
+
+    /// The half of a run that has sent the message, which runs once. The message has just left `place` of its remote ones.
+    func conclude(
+        _ remote: RemoteMessage, at place: Int, of sender: Execution, _ answer: MessageAnswer, _ change: inout Change
+    ) {
+        switch remote.message.content {
+        case .startChild(let child):
+            engine.update(sender, &change) {
+                $0.children.didAnswer(child, remote.message.initiatedEventID, runID: answer.runID, $1)
+            }
+            report(answer, to: remote.message, of: sender, &change)
+        case .adoption where answer.outcome == .continued:
+            engine.update(sender, &change) { $0.outbox.continueAdoption(remote, at: place, answer, &$1) }
+        default: report(answer, to: remote.message, of: sender, &change)
+        }
+    }
+
+    private func start(
+        _ child: Temporal.StartChildWorkflowExecutionCommandAttributes, _ remote: RemoteMessage, _ change: inout Change
+    ) -> MessageAnswer {
+        if remote.isSenderImported, let begun = engine.lookUp(workflowID: child.workflowID),
+            let link = begun.state.parent, link.execution.runID == remote.sender.execution.runID,
+            link.initiatedEventID == remote.sender.initiatedEventID
+        {
+            engine.resets.link(begun, to: remote.sender.run, initiatedBy: link.initiatedEventID, &change)
+            return MessageAnswer(outcome: .done, runID: begun.state.firstRunID)
+        }
+        guard !remote.onlyFindsChild else { return MessageAnswer(outcome: .notFound) }
+        return start(child, remote.message, for: remote.sender, remote.priority, remote.versioning, &change)
+    }
+
+    private func deliver(_ end: ChildEnd, _ remote: RemoteMessage, _ change: inout Change) -> MessageAnswer? {
+        guard let attributes = end.event.attributes, let initiatedID = attributes.endedChild,
+            let parent = parent(for: end, remote), parent.isRunning
+        else { return MessageAnswer(outcome: .notFound) }
+        // Workers expect the answers to the start and to a cancellation before the end.
+        let isEarly = parent.outbox.remote.contains {
+            if case .cancel = $0.message.content { return $0.key.receiverHash == remote.key.senderHash }
+            return $0.message.initiatedEventID == initiatedID
+        }
+        if isEarly, !change.injectedBugs.childEndOvertakesStart { return nil }
+        engine.update(parent, &change) { $0.children.didEnd(attributes, &$1) }
+        return MessageAnswer(outcome: .done)
+    }
+
+    /// An imported child may know only the workflow id of its parent.
+    private func parent(for end: ChildEnd, _ remote: RemoteMessage) -> Execution? {
+        guard end.run == 0 else {
+            return engine.lookUp(.index(end.run)).flatMap {
+                engine.isRun($0, of: remote.receiverID, in: engine.scope.number) ? $0 : nil
+            }
+        }
+        return engine.lookUp(workflowID: remote.receiverID).flatMap { parent in
+            parent.children.open.contains { $0.execution.runID == remote.firstRunID } ? parent : nil
+        }
+    }
+}

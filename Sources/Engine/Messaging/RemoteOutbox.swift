@@ -1,0 +1,142 @@
+import RaftoralBase
+import RaftoralEngineMessages
+import RaftoralTemporalMessages
+
+// The messages of a run whose receivers are in other shards. Ranges only narrow, so such a receiver never returns.
+extension OutboxPart {
+    /// The leader repeats these until they are answered.
+    package var remote: [RemoteMessage] { run.state.remoteOutbox }
+
+    /// The first remote message for each receiver. The others wait for its answer, which keeps their order.
+    package var sendable: [RemoteMessage] {
+        var receivers: Set<UInt64> = []
+        return run.isHeld ? [] : remote.filter { receivers.insert($0.key.receiverHash).inserted }
+    }
+
+    /// The store keeps an ended run as long as it has a deadline. This one, in the year 9999, never comes.
+    static let remoteDeadline: Int64 = 253_370_764_800_000
+
+    /// Nil: this group delivers the message.
+    func foreignHash(of content: OutgoingMessage.Content?) -> UInt64? {
+        guard let namespace = run.namespace, namespace.isSpread, let receiver = content.flatMap(receiver(of:)) else {
+            return nil
+        }
+        let hash =
+            switch receiver {
+            case .workflow(let id): namespace.hash(of: id)
+            case .hash(let hash): hash
+            }
+        return namespace.owns(hash) ? nil : hash
+    }
+
+    /// Makes all messages for other shards remote.
+    func separateRemote(_ change: inout Change) {
+        var local: [OutgoingMessage] = []
+        for message in messages {
+            guard let hash = foreignHash(of: message.content) else {
+                local.append(message)
+                continue
+            }
+            if let remote = makeRemote(message, to: hash, &change) { run.state.remoteOutbox.append(remote) }
+        }
+        if foreignHash(of: messages.first?.content) != nil {
+            (run.state.outboxMilliseconds, run.state.outboxWaitMilliseconds) = (0, 0)
+        }
+        run.state.outbox = local
+        measure()
+    }
+
+    /// Adds all that the receiver has to know of this run. Nil: the message is void.
+    private func makeRemote(_ message: OutgoingMessage, to hash: UInt64, _ change: inout Change) -> RemoteMessage? {
+        var remote = RemoteMessage(
+            key: MessageKey(id: change.makeMessageID(), senderHash: run.workflowHash, receiverHash: hash),
+            message: message, sender: run.asSender(of: message), firstRunID: run.state.firstRunID)
+        if case .workflow(let id)? = message.content.flatMap(receiver(of:)) { remote.receiverID = id }
+        guard case .startChild(let child)? = message.content else { return remote }
+        remote.isSenderImported = run.hold.isImported
+        remote.onlyFindsChild = !run.isRunning && child.parentClosePolicy != .abandon
+        remote.priority = run.request.priority
+        remote.versioning = run.version.inheritedVersioning(
+            forRunOn: child.taskQueue.name, withOneTime: change.rules.inheritsOneTimeOverrides)
+        return remote.onlyFindsChild && !remote.isSenderImported ? nil : remote
+    }
+
+    func removeRemote(at place: Int) {
+        run.outboxMemory.byteCount -= run.state.remoteOutbox.remove(at: place).message.byteCount
+    }
+
+    // MARK: - Resets
+
+    /// The remote messages from before the reset point keep their keys and their sender, because a copy may be in flight. So do
+    /// the adoptions between them, without which a child would not know the sender as its parent.
+    func passRemote(toReset next: inout ExecutionState) {
+        guard !remote.isEmpty else { return }
+        let (open, children) = (Set(next.outbox.map(\.initiatedEventID)), Set(next.children.map(\.initiatedEventID)))
+        func moves(_ remote: RemoteMessage) -> Bool {
+            if case .adoption(let adoption)? = remote.message.content {
+                return children.contains(adoption.child.initiatedEventID)
+            }
+            return open.contains(remote.message.initiatedEventID) && !remote.onlyFindsChild
+        }
+        next.remoteOutbox = remote.filter(moves)
+        let moved = Set(next.remoteOutbox.map(\.message.initiatedEventID))
+        next.outbox.removeAll { moved.contains($0.initiatedEventID) }
+        run.state.remoteOutbox.removeAll(where: moves)
+        measure()
+    }
+
+    /// The adoptions of a child whose start was in flight have waited behind that start for its run id, which is empty if it failed.
+    func completeAdoptions(ofChild initiatedID: Int64, runID: String) {
+        for place in remote.indices.reversed() {
+            guard case .adoption(var adoption)? = remote[place].message.content,
+                adoption.child.initiatedEventID == initiatedID
+            else { continue }
+            (adoption.child.execution.runID, adoption.runID) = (runID, runID)
+            run.state.remoteOutbox[place].message.content = .adoption(adoption)
+            if runID.isEmpty { removeRemote(at: place) }
+        }
+    }
+
+    /// The search for the last run of the child continues with a new message in the place of the answered one.
+    func continueAdoption(_ answered: RemoteMessage, at place: Int, _ answer: MessageAnswer, _ change: inout Change) {
+        guard case .adoption(var adoption)? = answered.message.content else { return }
+        (adoption.runID, adoption.importedCount) = (answer.runID, answer.importedCount)
+        var next = answered
+        (next.key.id, next.message.content) = (change.makeMessageID(), .adoption(adoption))
+        run.state.remoteOutbox.insert(next, at: place)
+        run.outboxMemory.byteCount += next.message.byteCount
+    }
+}
+
+extension Execution {
+    /// The run as the receiver of its message knows it.
+    func asSender(of message: OutgoingMessage) -> ParentExecution {
+        guard case .startChild = message.content else {
+            return ParentExecution(run: id.index, initiatedEventID: message.initiatedEventID, execution: execution)
+        }
+        return ParentExecution(
+            run: id.index, initiatedEventID: message.initiatedEventID, execution: execution, root: root,
+            slots: slot.slotsForChildren)
+    }
+
+    /// The index of the parent; 0 if there is none, or if another shard has it.
+    package var localParent: LogIndex {
+        guard let parent = state.parent, namespace?.owns(id: parent.execution.workflowID) != false else { return 0 }
+        return parent.run
+    }
+}
+
+extension Change {
+    /// A recovery may give the index to another entry, so the index alone would not do.
+    fileprivate mutating func makeMessageID() -> Int64 {
+        messageCount += 1
+        var hash = StableHash(seed: entropy)
+        hash.add(index.rawValue)
+        hash.add(UInt64(messageCount))
+        return Int64(hash.mixed >> 1)
+    }
+}
+
+extension ExecutionState {
+    package var hasRemoteMessages: Bool { !remoteOutbox.isEmpty }
+}

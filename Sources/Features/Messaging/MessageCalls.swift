@@ -1,0 +1,90 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralWorkflows
+
+/// Serves the leaders of other shards: it takes their messages, and says which of their answers have arrived.
+struct MessageCalls {
+    let workflows: Workflows
+
+    func deliver(_ call: any ServiceCall, _ request: DeliverMessagesRequest) {
+        guard (1...MessageLine.carriedMessageCountMax).contains(request.messages.count),
+            let messages = try? request.messages.map({ try RemoteMessage(decoding: $0) })
+        else {
+            return call.fail(
+                .invalidArgument, "a call has 1 to \(MessageLine.carriedMessageCountMax) readable messages")
+        }
+        guard let name = workflows.engine.namespaces[number: request.namespaceNumber]?.name else {
+            return call.failAsMoved()
+        }
+        var response = DeliverMessagesResponse(answers: messages.map { _ in [] })
+        var openCount = messages.count
+        for (place, remote) in messages.enumerated() {
+            let command = ExecutionCommand.ReceiveMessage(
+                namespace: request.namespaceNumber, remote: owned(remote), sentMilliseconds: request.sentMilliseconds)
+            receive(command, in: name, for: call) { answer in
+                response.answers[place] = answer?.encoded() ?? []
+                openCount -= 1
+                if openCount == 0 { call.respond(response) }
+            }
+        }
+    }
+
+    /// A Swift run needs an owner in its own group.
+    private func owned(_ remote: RemoteMessage) -> RemoteMessage {
+        var owned = remote
+        owned.message.function?.owner = workflows.node.id
+        owned.message.function?.ownerIncarnation = workflows.node.incarnation
+        return owned
+    }
+
+    /// Gives `completion` nil if the message has to be sent again.
+    private func receive(
+        _ command: ExecutionCommand.ReceiveMessage, in namespace: String, for call: any ServiceCall,
+        completion: @escaping (MessageAnswer?) -> Void
+    ) {
+        func propose() {
+            workflows.dispatcher.propose(.receiveMessage(command), in: namespace) { result in
+                if case .success(.answered(let answer)) = result { completion(answer) } else { completion(nil) }
+            }
+        }
+        guard case .startChild(let child)? = command.remote.message.content,
+            let zone = CronSchedule.zoneName(in: child.cronSchedule)
+        else { return propose() }
+        workflows.zones.load(zone, for: call) { problem in
+            guard let problem else { return propose() }
+            workflows.node.log(
+                .warning, "a child workflow waits for its time zone",
+                ["namespace": "\(namespace)", "workflow": "\(child.workflowID)", "reason": "\(problem)"])
+            completion(nil)
+        }
+    }
+
+    /// A message is committed before it is sent. So one that a later read does not find has had its answer.
+    func confirm(_ call: any ServiceCall, _ request: ConfirmAnswersRequest) {
+        guard request.keys.count <= AnswerSweeper.confirmedAnswerCountMax,
+            let keys = try? request.keys.map({ try MessageKey(decoding: $0) })
+        else {
+            return call.fail(
+                .invalidArgument, "a call has up to \(AnswerSweeper.confirmedAnswerCountMax) readable keys")
+        }
+        let number = request.namespaceNumber
+        workflows.read(for: call) { _ in
+            workflows.runs.scan(for: call, of: number) { database throws(StorageError) in
+                try MessageRow.absent(keys, of: number, in: database)
+            } completion: { absent in
+                let engine = workflows.engine
+                guard let namespace = engine.namespaces[number: number] else { return call.failAsMoved() }
+                let open = Set(engine.messageSources.flatMap { $0.openMessages(in: namespace) }.map(\.key.id))
+                let confirmed = absent.filter { namespace.owns($0.senderHash) && !open.contains($0.id) }
+                call.respond(
+                    ConfirmAnswersResponse(
+                        keys: confirmed.map { $0.encoded() }, milliseconds: engine.newestMilliseconds))
+            }
+        }
+    }
+}

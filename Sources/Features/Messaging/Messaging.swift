@@ -1,0 +1,59 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralWorkflows
+
+/// Carries messages between the shards of a namespace, and stores the answers that this group has given.
+package final class Messaging: Feature {
+    /// The table comes with the first answer, so that the stores of a rolling upgrade stay as release 0.3.0 knows them.
+    package static var tables: Tables { Tables(creation: "", removal: "DROP TABLE IF EXISTS message_answers;") }
+    package static var runIndex: (any RunIndex.Type)? { MessageRow.self }
+
+    package init(_ stored: StoredState?, in engine: ExecutionMachine) throws {
+        guard let database = stored?.database, try database.hasTable("message_answers") else { return }
+        try database.each("SELECT answer FROM message_answers") {
+            engine.answers.restore(try StoredAnswer(stored: $0.bytes(0)))
+        }
+    }
+
+    package static func start(in workflows: Workflows, _ router: Router) {
+        let calls = MessageCalls(workflows: workflows)
+        router.serve(calls.deliver)
+        router.serve(calls.confirm)
+        workflows.add(MessageCarrier(workflows, router))
+        workflows.add(AnswerSweeper(workflows, router))
+    }
+
+    package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
+        let changed = engine.answers.takeChanged(isWhole: batch.replacesMachine)
+        guard !changed.isEmpty else { return }
+        batch.perform { database throws(StorageError) in
+            try database.run(
+                """
+                CREATE TABLE IF NOT EXISTS message_answers (
+                    namespace INTEGER, sender INTEGER, id INTEGER, answer BLOB NOT NULL,
+                    PRIMARY KEY (namespace, sender, id)) WITHOUT ROWID
+                """)
+        }
+        for key in changed {
+            let values: [StateValue] = [.int(key.namespace), .number(key.senderHash), .integer(key.id)]
+            if let answer = engine.answers.all[key] {
+                batch.execute(
+                    "INSERT OR REPLACE INTO message_answers VALUES (?, ?, ?, ?)", values + [.bytes(answer.encoded())])
+            } else {
+                batch.execute("DELETE FROM message_answers WHERE namespace = ? AND sender = ? AND id = ?", values)
+            }
+        }
+    }
+}
+
+extension ExecutionMachine {
+    var messageSources: [any MessageSource] { components.compactMap { $0 as? any MessageSource } }
+}
+
+extension Router {
+    /// The first hashes of the namespace's shards as the map has them, in order. It always has 0.
+    func firstHashes(of name: String) -> [UInt64] { Set(shards(of: name).map(\.range.first) + [0]).ordered() }
+}

@@ -48,7 +48,7 @@ promotion() { make everything PROMOTE=1; }
 splits() {
     local python
     make everything SPLITS=1 && make bench-scale && python=$(scripts/venv.sh) || return
-    RAFTORAL=.build/release/raftoral RAFTORAL_MOVED=1 "$python" -m pytest -q Tests/Python/test_temporal_{scenarios,features}.py
+    RAFTORAL=.build/release/raftoral RAFTORAL_SPREAD=1 "$python" -m pytest -q Tests/Python/test_temporal_{scenarios,features}.py
 }
 failover() {
     local python

@@ -34,9 +34,9 @@ class Cluster:
         """The nodes that have ended by themselves."""
         return [node for node in self.nodes if node and not node.is_running and node not in self.stopped]
 
-    def replicas(self, _):
-        """The nodes that have a namespace."""
-        return self.nodes
+    def shards(self, _):
+        """The nodes of each group that has a shard of a namespace."""
+        return [self.nodes]
 
     def start(self, places, *flags):
         for place in places:

@@ -1,4 +1,4 @@
-"""The cluster of `make everything SPLITS=1`: its namespaces move from group to group, and a node dies at each step of a split."""
+"""The cluster of `make everything SPLITS=1`: its namespaces are moved and halved, and a node dies at each step of a split."""
 
 import asyncio
 import contextlib
@@ -36,26 +36,26 @@ class ClusterWithSplits(Cluster):
         self.groups = Groups(processes, nodes=self.nodes)
         self.spare_places = []
 
-    def replicas(self, namespace):
-        group = self.groups.owner(namespace)
-        return [node for node in self.nodes if node.status().node_id in listed(self.nodes[0], group)[group].node_ids]
+    def shards(self, namespace):
+        by_id, summaries = {node.status().node_id: node for node in self.nodes}, listed(self.nodes[0])
+        return [[by_id[node] for node in summaries[group].node_ids] for group in self.groups.owners(namespace)]
 
     def add_spares(self):
         self.spare_places = range(len(self.nodes), len(self.nodes) + 3)
         self.nodes += [None] * 3
         self.start(self.spare_places, "--spare", "--peers", self.nodes[0].address, "--discovery-timeout", 300)
 
-    def move(self, namespace, step, role):
+    def split(self, namespace, halves, step, role):
         if not self.spare_places:
             self.add_spares()
-        ids, source = [answered(node.status).node_id for node in self.nodes], self.groups.owner(namespace)
+        ids, source = [answered(node.status).node_id for node in self.nodes], self.chance.choice(self.groups.owners(namespace))
         new = [ids[place] for place in self.spare_places]
         victim = answered({
             "old leader": lambda: listed(self.nodes[0], source)[source].leader_node_id,
             "new node": lambda: self.chance.choice(new),
             "leader of group 0": lambda: self.nodes[0].group(0).leader_node_id,
         }[role])
-        request = pb.SplitGroupRequest(group_id=source, namespaces=[namespace], node_ids=new, request_id=f"{step} {role}")
+        request = pb.SplitGroupRequest(group_id=source, namespaces=[namespace], halves=halves, node_ids=new, request_id=f"{step} {role}")
         plan = answered(lambda: rpc.GroupServiceStub(self.nodes[0].channel).SplitGroup(request, timeout=PATIENCE)).group_id
 
         def summary():
@@ -64,7 +64,7 @@ class ClusterWithSplits(Cluster):
         answered(lambda: (found := summary()).phase != pb.GROUP_PHASE_PLANNED or STEPS[step](found))
         self.kill(ids.index(victim))
         outcome = answered(lambda: (found := summary()).split.is_settled and found)
-        print(f"{namespace} to group {plan}, {role} killed when {step}:", outcome.split.abort_reason or "committed")
+        print(f"{'half of ' * halves}{namespace} to group {plan}, {role} killed when {step}:", outcome.split.abort_reason or "committed")
         self.fault_counts[pb.GroupPhase.Name(outcome.phase)] += 1
         if outcome.phase == pb.GROUP_PHASE_SERVING:
             self.spare_places = []
@@ -74,5 +74,5 @@ class ClusterWithSplits(Cluster):
         self.chance.shuffle(kills)
         for number, (step, role) in enumerate(kills):
             await asyncio.sleep(max(1, begin + seconds * (number + 1) / len(kills) - time.monotonic()))
-            await asyncio.to_thread(self.move, ("far", "default")[number % 2], step, role)
-        assert self.fault_counts["GROUP_PHASE_SERVING"] >= 2
+            await asyncio.to_thread(self.split, ("far", "default")[number % 2], number % 4 >= 2, step, role)
+        assert self.fault_counts["GROUP_PHASE_SERVING"] >= 2 and len(self.groups.owners("default")) > 1

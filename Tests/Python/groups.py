@@ -18,17 +18,13 @@ def node_ids(nodes):
     return ",".join(str(node.status().node_id) for node in nodes)
 
 
-def namespace_flags(namespaces):
-    return [word for name in namespaces for word in ("--namespace", name)]
-
-
 def entry_node(processes, *flags):
-    """A single node. With RAFTORAL_MOVED, the node of the third group of a cluster whose `default` has moved to the second."""
+    """A single node. With RAFTORAL_SPREAD, that of the third of three groups, each of which has a shard of `default`."""
     groups = Groups(processes, 1, *flags)
-    if not os.environ.get("RAFTORAL_MOVED"):
+    if not os.environ.get("RAFTORAL_SPREAD"):
         return groups.entry
-    groups.split(1, "default")
-    return groups[groups.add()][0]
+    groups.halve(1, "default")
+    return groups[groups.halve(1, "default")][0]
 
 
 class Groups:
@@ -69,10 +65,20 @@ class Groups:
             self.command("namespace", "create", name, "--group", group)
         return group
 
-    def split(self, source, *namespaces, count=1, nodes=None):
+    def spread(self, namespace, group_count):
+        """Creates a namespace on the first groups, and adds those that are missing."""
+        while len(self.members) < group_count:
+            self.add()
+        self.command("namespace", "create", namespace, "--groups", ",".join(map(str, list(self.members)[:group_count])))
+
+    def halve(self, source, *namespaces, **options):
+        return self.split(source, *namespaces, flag="--halve", **options)
+
+    def split(self, source, *namespaces, count=1, nodes=None, flag="--namespace"):
         """Returns the id of the new group. A busy machine may miss the 5 s of a split, so an aborted one is repeated."""
         nodes = nodes or self.spares(count)
-        words = ("group", "split", source, *namespace_flags(namespaces), "--nodes", node_ids(nodes), "--address", self.entry.address)
+        named = [word for name in namespaces for word in (flag, name)]
+        words = ("group", "split", source, *named, "--nodes", node_ids(nodes), "--address", self.entry.address)
         for _ in range(3):
             code, out, err = self.client.run(*words)
             if "abort" not in err or code == 0:
@@ -103,12 +109,15 @@ class Groups:
         return wait_for(f"group {group} has a leader", found)
 
     def owner(self, namespace):
+        [group] = self.owners(namespace)
+        return group
+
+    def owners(self, namespace):
         def found():
             serving = [each for each in listed(self.entry).values() if each.phase == pb.GROUP_PHASE_SERVING]
             return [each.group_id for each in serving if namespace in {place.name for place in each.namespaces}]
 
-        [group] = wait_for(f"a group has {namespace}", found)
-        return group
+        return wait_for(f"a group has {namespace}", found)
 
     def restart(self, *nodes):
         """Kills the nodes that still run, and starts all of them again."""

@@ -152,11 +152,14 @@ def check_replicas(processes, nodes):
     wait_for("the stores are at one index", compare)
 
 
-def most_at_once(store, kind):
-    """Of the ended runs of a type, from the first task of each to its end, by the entries of the log."""
-    marks, encoded = [], histories(store)
-    for run, closed in store.execute("SELECT run, closed_index FROM run_states WHERE type = ? AND status > 1", [kind]):
-        events = History.FromString(encoded[run]).events
-        if tasks := [event for event in events if event.HasField("workflow_task_scheduled_event_attributes")]:
-            marks += [(tasks[0].task_id, 1), (closed, -1)]
+def most_at_once(stores, kind):
+    """Of the ended runs of a type, from the first task of each to its end: by the entries of one log, or by the times of several."""
+    marks = []
+    for store in stores:
+        encoded = histories(store)
+        for run, closed in store.execute("SELECT run, closed_index FROM run_states WHERE type = ? AND status > 1", [kind]):
+            events = History.FromString(encoded[run]).events
+            if tasks := [event for event in events if event.HasField("workflow_task_scheduled_event_attributes")]:
+                times = [event.event_time.ToNanoseconds() for event in (tasks[0], events[-1])]
+                marks += zip(times if len(stores) > 1 else (tasks[0].task_id, closed), (1, -1), strict=True)
     return max(itertools.accumulate(step for _, step in sorted(marks)), default=0)

@@ -2,7 +2,7 @@
 
 Stories with known outcomes run side by side. Meanwhile nodes are killed, frozen, made to evict their runs and restarted all at once.
 One is replaced by an empty one. In the middle the cluster is destroyed and restored from a backup, while its workers keep running.
-With PROMOTE=1, standbys take over instead. With SPLITS=1, the namespaces move to new groups, and the kills hit the splits.
+With PROMOTE=1, standbys take over instead. With SPLITS=1, the namespaces are moved and halved, and the kills hit the splits.
 """
 
 import asyncio
@@ -105,8 +105,6 @@ def check_stores(processes, nodes):
         wait_for("expired runs are deleted", lambda: not leftovers(), within=30)
     assert leftovers() == []
     store_checks.check_replicas(processes, nodes)
-    with store_checks.copied_store(processes, nodes[0]) as store:
-        assert 0 < store_checks.most_at_once(store, "Limited") <= LIMITED_COUNT_MAX
 
 
 async def experiment(cluster, workers):
@@ -119,7 +117,12 @@ async def experiment(cluster, workers):
     await check_that_counts_equal_lists(calls)
     if PROMOTES:
         await asyncio.to_thread(cluster.leave_archive)
-    await asyncio.to_thread(check_stores, cluster.processes, cluster.replicas("default"))
+    shards = cluster.shards("default")
+    for nodes in shards:
+        await asyncio.to_thread(check_stores, cluster.processes, nodes)
+    with contextlib.ExitStack() as opened:
+        stores = [opened.enter_context(store_checks.copied_store(cluster.processes, nodes[0])) for nodes in shards]
+        assert 0 < store_checks.most_at_once(stores, "Limited") <= LIMITED_COUNT_MAX
 
 
 async def supervise(cluster):

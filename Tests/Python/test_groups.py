@@ -21,6 +21,7 @@ from temporalio.worker import Worker
 from test_order_kills import Shop
 
 pytestmark = pytest.mark.long
+BOTH_KINDS = pytest.mark.parametrize("flag", ["--namespace", "--halve"])
 
 
 async def order_during(node, namespace, work):
@@ -56,15 +57,16 @@ async def order_during(node, namespace, work):
     return max(durations)
 
 
-@pytest.mark.parametrize("entry", ["old", "new"])
-def test_no_call_of_an_sdk_fails_while_its_namespace_moves(processes, entry):
+@pytest.mark.parametrize(("entry", "flag"), [("old", "--namespace"), ("new", "--namespace"), ("old", "--halve")])
+def test_no_call_of_an_sdk_fails_while_its_namespace_moves(processes, entry, flag):
     groups = Groups(processes, 3)
     groups.command("namespace", "create", "shop")
     spares = groups.spares(3)
     node = groups[1][1] if entry == "old" else spares[0]
-    longest = asyncio.run(order_during(node, "shop", lambda: groups.split(1, "shop", nodes=spares)))
+    longest = asyncio.run(order_during(node, "shop", lambda: groups.split(1, "shop", nodes=spares, flag=flag)))
     print(f"the longest call took {longest:.2f} s")
-    assert groups[groups.owner("shop")] == spares and groups.owner("default") == 1
+    assert [groups[group] for group in groups.owners("shop")] == [groups[1]] * (flag == "--halve") + [spares]
+    assert groups.owner("default") == 1
     groups.command("cluster", "verify")
 
 
@@ -87,22 +89,25 @@ def test_the_nodes_of_an_aborted_split_serve_in_the_next(processes):
     assert code == 1 and "committed" in err, err
 
 
-def test_runs_in_all_states_continue_after_two_moves_and_a_restart(processes):
+@BOTH_KINDS
+def test_runs_in_all_states_continue_after_two_splits_and_a_restart(processes, flag):
     groups = Groups(processes)
     stored = asyncio.run(asyncio.wait_for(stored_runs.start_all(processes, groups.entry), PATIENCE))
-    groups.split(groups.split(1, "default"), "default")
+    groups.split(groups.split(1, "default", flag=flag), "default", flag=flag)
     groups.restart(*groups.nodes)
     asyncio.run(asyncio.wait_for(stored_runs.finish_all(processes, groups.entry, stored), PATIENCE))
 
 
-def test_the_other_features_continue_when_caller_and_handler_move_apart(processes):
+@BOTH_KINDS
+def test_the_other_features_continue_when_caller_and_handler_move_apart(processes, flag):
     groups = Groups(processes)
     stored = asyncio.run(stored_features.start_all(processes, groups.entry))
-    groups.split(groups.split(1, "shop", "bank"), "bank")
+    groups.split(groups.split(1, "shop", "bank", flag=flag), "bank")
     asyncio.run(asyncio.wait_for(stored_features.finish_all(processes, groups.entry, stored), PATIENCE))
 
 
-def test_swift_steps_keep_one_idempotency_key_across_a_move(processes, services, tmp_path):
+@BOTH_KINDS
+def test_swift_steps_keep_one_idempotency_key_across_a_split(processes, services, tmp_path, flag):
     groups = Groups(services, client=processes)
     (tmp_path / "world").touch()
     shop, spares, results = Shop(groups[1], (tmp_path / "world").open()), groups.spares(1), {}
@@ -115,9 +120,9 @@ def test_swift_steps_keep_one_idempotency_key_across_a_move(processes, services,
                 return
 
     with ThreadPoolExecutor(9) as pool:
-        move = pool.submit(lambda: wait_for("an order", lambda: results) and groups.split(1, "default", nodes=spares))
+        move = pool.submit(lambda: wait_for("an order", lambda: results) and groups.split(1, "default", nodes=spares, flag=flag))
         list(pool.map(keep_ordering, range(8)))
-    assert groups.owner("default") == move.result()
+    assert groups.owners("default")[-1] == move.result()
     acts = collections.Counter(tuple(line.split(" ")[:2]) for line in set((tmp_path / "world").read_text().splitlines()))
     assert set(acts.values()) == {1} and len(acts) == 4 * len(results)
     for result in results.values():

@@ -22,12 +22,13 @@ Code = grpc.StatusCode
 
 @pytest.fixture(scope="module")
 def shared(program, tmp_path_factory):
-    """Callers are in group 3, handlers in group 2, and all calls go to a spare node."""
+    """Callers are spread over the groups 3 and 4, handlers over 2 and 5, and all calls go to a spare node."""
     processes = Processes(program, tmp_path_factory.mktemp("groups-nexus"))
     try:
         groups = Groups(processes, 1, "--allow-url", "http://127.0.0.1:*")
         groups.add("bank")
-        groups.split(1, "default")
+        groups.halve(groups.split(1, "default"), "default")
+        groups.halve(2, "bank")
         yield groups, groups.spares(1)[0]
     finally:
         processes.end_all()

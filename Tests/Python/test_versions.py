@@ -231,7 +231,7 @@ def test_an_upgraded_cluster_is_split_with_its_running_workflows(processes, prev
         exchange(nodes, place, processes)
     wait_for_own_level(nodes)
     groups = Groups(processes, nodes=nodes)
-    groups.split(1, "default", "shop", count=3)
+    groups.halve(groups.split(1, "default", "shop", count=3), "default", "shop")
     assert swift_run_id() == run_id
     flight.finish()
     asyncio.run(asyncio.wait_for(stored_runs.finish_all(processes, nodes[0], runs), PATIENCE))

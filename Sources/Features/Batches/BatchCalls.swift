@@ -17,6 +17,7 @@ struct BatchCalls {
         router.serve(stopBatchOperation)
         router.serve(describeBatchOperation)
         router.serve(listBatchOperations)
+        router.serve(BatchParts(workflows: workflows).syncBatchPart)
     }
 
     func startBatchOperation(_ call: any ServiceCall, _ asked: Temporal.StartBatchOperationRequest) {
@@ -36,9 +37,22 @@ struct BatchCalls {
         request.executions.removeAll { !known.insert($0.encoded()).inserted }
         request.targetExecutions = []
         let fingerprint = bytes.reduce(0xCBF2_9CE4_8422_2325 as UInt64) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
-        let start = ExecutionCommand.StartBatch(
-            request: request, totalCount: Int64(request.executions.count), fingerprint: fingerprint, variant: variant)
-        guard request.executions.isEmpty else { return propose(start, in: name, for: call) }
+        var start = ExecutionCommand.StartBatch(request: request, fingerprint: fingerprint, variant: variant)
+        if let range = workflows.engine.namespaces[name]?.range, !range.isWhole { start.part = .init(hashRange: range) }
+        select(for: start, in: name, for: call) { propose($0, in: name, for: call) }
+    }
+
+    /// Completes the command with the runs that the job has in this group.
+    func select(
+        for start: ExecutionCommand.StartBatch, in name: String, for call: any ServiceCall,
+        completion: @escaping (ExecutionCommand.StartBatch) -> Void
+    ) {
+        let request = start.request
+        guard request.executions.isEmpty else {
+            var start = start
+            start.totalCount = Int64(request.narrowed(to: start.part, in: name).executions.count)
+            return completion(start)
+        }
         let lists = VisibilityCalls(workflows: workflows, kind: request.runKind)
         guard let filter = lists.filter(request.visibilityQuery, call) else { return }
         let countMax = workflows.engine.rules.jobsFollowWorkflows ? BatchSelection.runCountMax : 0
@@ -48,14 +62,15 @@ struct BatchCalls {
             try start.select(condition, search, countMax: countMax)
             return start
         } completion: {
-            propose($0, in: name, for: call)
+            completion($0)
         }
     }
 
     private func propose(_ start: ExecutionCommand.StartBatch, in namespace: String, for call: any ServiceCall) {
         workflows.group.propose(.startBatch(start), in: namespace, by: call.principal) { result in
             if case .success(.refused(.precondition(let reason))) = result { return call.fail(.alreadyExists, reason) }
-            call.respond(to: result) { _ in Temporal.StartBatchOperationResponse() }
+            guard call.succeeded(result) != nil else { return }
+            BatchParts(workflows: workflows).respond(to: call, about: start.request.jobID, in: namespace, isStop: false)
         }
     }
 
@@ -64,7 +79,11 @@ struct BatchCalls {
         guard call.accept(unless: missing.map { "\($0) is not set on request." }) else { return }
         let end = ExecutionCommand.EndBatch(
             jobID: request.jobID, problem: "stopped by '\(request.identity)': \(request.reason)")
-        workflows.execute(.endBatch(end), in: request.namespaceName, for: call)
+        let name = request.namespaceName
+        workflows.group.propose(.endBatch(end), in: name, by: call.principal) { result in
+            guard call.succeeded(result) != nil else { return }
+            BatchParts(workflows: workflows).respond(to: call, about: request.jobID, in: name, isStop: true)
+        }
     }
 
     private func read(_ name: String, for call: any ServiceCall, _ body: @escaping (Batches, Namespace.Number) -> Void)
@@ -83,20 +102,7 @@ struct BatchCalls {
             guard let job = batches.job(request.jobID, in: namespace) else {
                 return call.fail(.notFound, "there is no batch job '\(request.jobID)': list the jobs")
             }
-            let (info, asked) = (job.info, job.request)
-            let note = job.wait.isEmpty ? job.problem : "it waits: \(job.wait)"
-            call.respond(
-                Temporal.DescribeBatchOperationResponse(
-                    operationType: info.operationType, jobID: info.jobID, state: info.state, startTime: info.startTime,
-                    closeTime: info.closeTime, totalOperationCount: max(job.totalCount, job.doneCount),
-                    completeOperationCount: job.completedCount, failureOperationCount: job.failedCount,
-                    identity: asked.operation?.identity ?? "",
-                    // The answer has no other field for it.
-                    reason: note.isEmpty ? asked.reason : "\(asked.reason) (\(note))",
-                    query: asked.visibilityQuery,
-                    executions: asked.executions.map {
-                        .init(type: asked.executionType, businessID: $0.workflowID, runID: $0.runID)
-                    }))
+            BatchParts(workflows: workflows).addUp(job, in: request.namespaceName) { call.respond($0.answer) }
         }
     }
 
@@ -115,6 +121,20 @@ struct BatchCalls {
 }
 
 extension BatchJob {
+    fileprivate var answer: Temporal.DescribeBatchOperationResponse {
+        let (info, note) = (info, wait.isEmpty ? problem : "it waits: \(wait)")
+        return .init(
+            operationType: info.operationType, jobID: info.jobID, state: info.state, startTime: info.startTime,
+            closeTime: info.closeTime, totalOperationCount: max(totalCount, doneCount),
+            completeOperationCount: completedCount, failureOperationCount: failedCount,
+            identity: request.operation?.identity ?? "",
+            // The answer has no other field for it.
+            reason: note.isEmpty ? request.reason : "\(request.reason) (\(note))", query: request.visibilityQuery,
+            executions: request.executions.map {
+                .init(type: request.executionType, businessID: $0.workflowID, runID: $0.runID)
+            })
+    }
+
     fileprivate var info: Temporal.BatchOperationInfo {
         .init(
             jobID: request.jobID, state: state, startTime: .init(milliseconds: startedMilliseconds),

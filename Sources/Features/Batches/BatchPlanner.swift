@@ -70,12 +70,18 @@ struct BatchPlanner {
 
     /// The resets of children are parts. All have the request id of the job, so it repairs no workflow twice.
     private func repairs(of run: Execution) throws -> [Step] {
-        let request = Temporal.ResetWorkflowExecutionRequest(
-            reason: job.request.reason, requestID: "batch/\(job.number)",
+        let name = job.part.map { "\($0.homeMilliseconds)/\(job.fingerprint)" } ?? "\(job.number)"
+        var request = Temporal.ResetWorkflowExecutionRequest(
+            reason: job.request.reason, requestID: "batch/\(name)",
             identity: job.request.operation?.identity ?? "")
-        var planner = RepairPlanner(reader, allowsRepeats: job.variant?.allowsRepeats == true, request: request)
+        var planner = RepairPlanner(search, allowsRepeats: job.variant?.allowsRepeats == true, request: request)
         guard try planner.result(for: run) == nil else { return [Step()] }
         let repair = try planner.plan(run)
+        guard planner.relatives.questions.isEmpty else {
+            // The runner plans a reset that lacks its repair.
+            request.workflowExecution = run.execution
+            return [Step(commands: [ExecutionCommand.reset(request: request).encoded()])]
+        }
         guard !repair.resets.isEmpty else { return [Step(problem: repair.plan.refusal)] }
         return repair.resets.enumerated().map { index, reset in
             Step(commands: [ExecutionCommand.reset(reset).encoded()], isPart: index < repair.resets.count - 1)

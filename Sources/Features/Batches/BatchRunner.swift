@@ -15,14 +15,14 @@ final class BatchRunners: GroupService {
 
     func tick() {
         let running = workflows.group.isLeader ? workflows.engine[Batches.self]?.running ?? [] : []
-        let jobs = running.filter { !workflows.engine.mayHaveMoved($0.namespace) }
+        let jobs = running.filter { !workflows.engine.mayHaveMoved($0.namespace) && $0.part?.hasEnded != true }
         for (number, runner) in runners where !jobs.contains(where: { $0.number == number }) {
             runner.restart()
             runners[number] = nil
         }
         for job in jobs {
             guard let namespace = workflows.engine.namespaces[number: job.namespace] else { continue }
-            let runner = runners[job.number] ?? BatchRunner(workflows, in: namespace.name, by: job.principal)
+            let runner = runners[job.number] ?? BatchRunner(workflows, for: job, in: namespace.name)
             runners[job.number] = runner
             runner.advance(job)
         }
@@ -52,6 +52,7 @@ private final class BatchRunner {
     private let namespace: String
     /// Who has started the job. Its steps act in that name.
     private let principal: [UInt8]
+    private let variant: BatchVariant?
     private var steps: ArraySlice<Step> = []
     /// Where the next page begins. Nil: at the progress of the job.
     private var next: BatchJob?
@@ -71,9 +72,8 @@ private final class BatchRunner {
     private var attempts: (doneCount: Int64, count: Int) = (0, 0)
     private var allowed: (count: Double, at: Nanoseconds)
 
-    init(_ workflows: Workflows, in namespace: String, by principal: [UInt8]) {
-        self.principal = principal
-
+    init(_ workflows: Workflows, for job: BatchJob, in namespace: String) {
+        (principal, variant) = (job.principal, job.variant)
         (self.workflows, self.namespace, allowed) = (workflows, namespace, (1, workflows.node.clock.now))
     }
 
@@ -84,7 +84,7 @@ private final class BatchRunner {
 
     func advance(_ job: BatchJob) {
         let (asked, now) = (Double(job.request.maxOperationsPerSecond), workflows.node.clock.now)
-        let rate = asked > 0 ? min(asked, 1e6) : Self.runsPerSecondDefault
+        let rate = (asked > 0 ? min(asked, 1e6) : Self.runsPerSecondDefault) * job.fraction
         allowed = (min(allowed.count + rate * Double(now - allowed.at) / 1e9, max(1, rate / 10)), now)
         let isReset = job.request.operation?.type == .resetWorkflow
         // The last proposals before a restart may still advance the job.
@@ -166,13 +166,30 @@ private final class BatchRunner {
         self.call = call
         var hasReturned = false
         defer { hasReturned = true }
-        ResetProposal(reset.request, repair: reset.repair, in: namespace, for: call, workflows) { [self] reset in
+        func finish(with reset: ExecutionCommand.Reset?) {
             guard !call.isCancelled else { return }
             self.call = nil
-            step.commands = [ExecutionCommand.reset(reset).encoded()]
+            step.commands = reset.map { [ExecutionCommand.reset($0).encoded()] } ?? []
             propose(step)
             if hasReturned { proposeSteps(isReset: true) }
-        }.begin()
+        }
+        func complete(_ reset: ExecutionCommand.Reset) {
+            ResetProposal(reset.request, repair: reset.repair, in: namespace, for: call, workflows, completion: finish)
+                .begin()
+        }
+        guard let variant, variant.repairs, reset.repair == nil, let run = reset.request.workflowExecution else {
+            return complete(reset)
+        }
+        // The plan needs other shards. Their resets are no steps of this group, but their request id keeps them from repeating.
+        let session = RepairSession(
+            workflows: workflows, namespace: namespace, call: call, allowsRepeats: variant.allowsRepeats,
+            request: reset.request)
+        session.plan(run.workflowID, run: run.runID) { [principal] outcome in
+            guard let outcome else { return call.fail(.notFound, "there is no workflow '\(run.workflowID)'") }
+            guard case .planned(let repair) = outcome, !call.isCancelled else { return finish(with: nil) }
+            guard let last = repair.resets.last else { return call.fail(.failedPrecondition, repair.plan.refusal) }
+            session.reset(children: repair.resets.dropLast(), by: principal) { complete(last) }
+        }
     }
 
     private func read(_ job: BatchJob, count: Int) {
@@ -183,7 +200,9 @@ private final class BatchRunner {
         self.call = call
         let lists = VisibilityCalls(workflows: workflows, kind: job.request.runKind)
         guard let filter = lists.filter(job.request.visibilityQuery, call) else { return }
-        let (from, rules, count) = (next ?? job, workflows.engine.rules, min(count, window))
+        var own = job
+        if next == nil { own.request = job.request.narrowed(to: job.part, in: namespace) }
+        let (from, rules, count) = (next ?? own, workflows.engine.rules, min(count, window))
         let isPatient = waitedMilliseconds(at: from.doneCount) < BatchPlanner.firstTaskMilliseconds
         let now = isPatient ? workflows.group.milliseconds : nil
         lists.search(filter, in: namespace, for: call) { search, condition throws(StorageError) in

@@ -38,6 +38,7 @@ package final class Batches: Feature, JobKeeper {
     package static func start(in workflows: Workflows, _ router: Router) {
         BatchCalls(workflows: workflows).register(on: router)
         workflows.add(BatchRunners(workflows))
+        workflows.add(PartReconciler(workflows))
     }
 
     package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
@@ -62,6 +63,14 @@ package final class Batches: Feature, JobKeeper {
         [running, ended].joined().first { $0.namespace == namespace && $0.request.jobID.isExactly(id) }
     }
 
+    /// The home may have forgotten a job, and given its id to another one. So the time of the start counts, too.
+    func part(of start: ExecutionCommand.StartBatch, in namespace: Namespace.Number) -> BatchJob? {
+        [running, ended].joined().first {
+            $0.namespace == namespace && $0.part?.homeMilliseconds == start.part?.homeMilliseconds
+                && $0.request.jobID.isExactly(start.request.jobID)
+        }
+    }
+
     // MARK: - Applying
 
     package func apply(_ command: ExecutionCommand, at milliseconds: Int64, in engine: ExecutionMachine)
@@ -69,7 +78,7 @@ package final class Batches: Feature, JobKeeper {
     {
         switch command {
         case .startBatch(let start): try apply(start, at: milliseconds, in: engine)
-        case .endBatch(let end): try apply(end, at: milliseconds, in: engine.scopeNumber)
+        case .endBatch(let end): try apply(end, at: milliseconds, in: engine)
         default: return nil
         }
         return .done
@@ -79,11 +88,54 @@ package final class Batches: Feature, JobKeeper {
         throws(ExecutionRejection)
     {
         let (id, namespace) = (start.request.jobID, engine.scopeNumber)
+        // Its runs were selected before a halving.
+        guard engine.namespaces[held: namespace]?.range ?? .whole == start.part?.hashRange ?? .whole else {
+            throw .moved
+        }
+        if let part = start.part, !part.hashRange.isHome { return try apply(start, part, at: milliseconds, in: engine) }
         if let known = job(id, in: namespace) {
             // A repeated call must not act on the runs again.
             guard known.fingerprint != start.fingerprint else { return }
             throw .precondition("another batch job has the id '\(id)' already: choose a new id")
         }
+        try requireRoom(in: engine)
+        var start = start
+        start.part?.homeMilliseconds = milliseconds
+        begin(start, at: milliseconds, in: engine)
+    }
+
+    /// Starts or stops the part of a shard that is not the home.
+    private func apply(
+        _ start: ExecutionCommand.StartBatch, _ part: BatchPart, at milliseconds: Int64, in engine: ExecutionMachine
+    ) throws(ExecutionRejection) {
+        let (id, namespace) = (start.request.jobID, engine.scopeNumber)
+        let known = self.part(of: start, in: namespace)
+        if known == nil {
+            // A recovery of the home has lost that job.
+            guard job(id, in: namespace)?.state != .running else {
+                throw .exhausted("an earlier batch job '\(id)' still runs in group \(engine.group): wait for its end")
+            }
+            if part.failure.isEmpty { try requireRoom(in: engine) }
+            releaseParts(in: namespace) { $0 < part.homeMilliseconds && !start.openMilliseconds.contains($0) }
+            var start = start
+            start.part = BatchPart(hashRange: part.hashRange, homeMilliseconds: part.homeMilliseconds, isAwaited: true)
+            begin(start, at: milliseconds, in: engine)
+        }
+        guard !part.failure.isEmpty, known?.part?.hasEnded != true else { return }
+        try apply(ExecutionCommand.EndBatch(jobID: id, problem: part.failure), at: milliseconds, in: engine)
+    }
+
+    /// - Parameter hasEnded: whether the job that began at this time has ended at the home.
+    private func releaseParts(in namespace: Namespace.Number, where hasEnded: (Int64) -> Bool) {
+        for place in ended.indices where ended[place].namespace == namespace {
+            guard let part = ended[place].part, part.isAwaited, hasEnded(part.homeMilliseconds) else { continue }
+            ended[place].part?.isAwaited = false
+            changed.insert(ended[place].number)
+        }
+    }
+
+    private func requireRoom(in engine: ExecutionMachine) throws(ExecutionRejection) {
+        let namespace = engine.scopeNumber
         let orphans = running.filter { engine.namespaces[held: $0.namespace] == nil }.map(\.number)
         running.removeAll { orphans.contains($0.number) }
         changed.formUnion(orphans)
@@ -94,39 +146,49 @@ package final class Batches: Feature, JobKeeper {
                 "\(Self.jobCountPerNamespaceMax) batch jobs may run in a namespace, and \(Self.jobCountMax) in a cluster: "
                     + "wait for one, or stop it")
         }
+    }
+
+    private func begin(_ start: ExecutionCommand.StartBatch, at milliseconds: Int64, in engine: ExecutionMachine) {
         running.append(
             BatchJob(
-                number: engine.entryIndex, namespace: namespace, request: start.request, fingerprint: start.fingerprint,
+                number: engine.entryIndex, namespace: engine.scopeNumber, request: start.request,
+                fingerprint: start.fingerprint,
                 state: .running, startedMilliseconds: milliseconds, totalCount: start.totalCount,
                 position: start.position, selection: engine.rules.jobsFollowWorkflows ? start.selection : nil,
-                principal: engine.entryPrincipal, variant: engine.rules.hasRepairs ? start.variant : nil))
+                principal: engine.entryPrincipal, variant: engine.rules.hasRepairs ? start.variant : nil,
+                part: start.part))
         changed.insert(engine.entryIndex)
     }
 
-    private func apply(_ end: ExecutionCommand.EndBatch, at milliseconds: Int64, in namespace: Namespace.Number)
+    private func apply(_ end: ExecutionCommand.EndBatch, at milliseconds: Int64, in engine: ExecutionMachine)
         throws(ExecutionRejection)
     {
+        let namespace = engine.scopeNumber
         guard
             let place = running.firstIndex(where: { $0.namespace == namespace && $0.request.jobID.isExactly(end.jobID) }
             )
         else { throw .notFound("no batch job '\(end.jobID)' is running") }
-        var job = running.remove(at: place)
-        (job.state, job.closedMilliseconds, job.position) = (
-            end.problem.isEmpty ? .completed : .failed, milliseconds, nil
-        )
-        if end.problem.isEmpty, job.selection != nil, job.doneCount < job.totalCount {
-            job.problem =
-                "\(job.totalCount - job.doneCount) runs matched at the start, but not when the job reached them"
-            job.failedCount = job.totalCount - job.completedCount
+        changed.insert(running[place].number)
+        if var sum = end.sum {
+            // A stop may have come after the shards were asked.
+            if sum.failure.isEmpty { sum.failure = running[place].part?.failure ?? "" }
+            running[place].take(sum)
+            running[place].part?.failure = sum.failure
+        } else {
+            running[place].endSteps(failure: Self.shortened(end.problem))
+            if running[place].awaitsParts { return }
         }
-        (job.selection, job.wait) = (nil, "")
-        if end.problem.isEmpty { job.totalCount = job.doneCount } else { job.problem = Self.shortened(end.problem) }
+        var job = running.remove(at: place)
+        job.state = (job.part?.failure ?? end.problem).isEmpty ? .completed : .failed
+        job.closedMilliseconds = milliseconds
         job.request = .init(
             visibilityQuery: Self.shortened(job.request.visibilityQuery), jobID: end.jobID,
             reason: Self.shortened(job.request.reason), operation: job.request.operation?.withoutContent)
         ended.insert(job, at: ended.firstIndex { $0.number > job.number } ?? ended.count)
-        changed.insert(job.number)
-        if ended.count > Self.endedJobCountMax { changed.insert(ended.removeFirst().number) }
+        guard ended.count > Self.endedJobCountMax else { return }
+        // The home would start a forgotten part again.
+        let oldest = ended.firstIndex { $0.part?.isAwaited != true || engine.namespaces[held: $0.namespace] == nil }
+        if let oldest { changed.insert(ended.remove(at: oldest).number) }
     }
 
     private static func shortened(_ text: String) -> String {
@@ -136,7 +198,7 @@ package final class Batches: Feature, JobKeeper {
     package func isNext(_ step: ExecutionCommand.BatchStep, in namespace: Namespace.Number) -> Bool {
         running.contains {
             $0.number == step.job && $0.namespace == namespace && $0.doneCount == step.doneCount
-                && $0.partCount == step.partCount
+                && $0.partCount == step.partCount && $0.part?.hasEnded != true
         }
     }
 
@@ -180,4 +242,18 @@ package final class Batches: Feature, JobKeeper {
 
 extension BatchJob {
     var doneCount: Int64 { completedCount + failedCount }
+
+    /// The job takes no further step in this group.
+    /// - Parameter failure: empty if it has acted on all runs.
+    fileprivate mutating func endSteps(failure: String) {
+        guard part?.failure.isEmpty ?? true else { return }
+        if failure.isEmpty, selection != nil, doneCount < totalCount {
+            problem = "\(totalCount - doneCount) runs matched at the start, but not when the job reached them"
+            failedCount = totalCount - completedCount
+        }
+        (position, selection, wait) = (nil, nil, "")
+        if failure.isEmpty { totalCount = doneCount } else { problem = failure }
+        part?.hasEnded = true
+        part?.failure = failure
+    }
 }

@@ -13,11 +13,6 @@ struct RepairCalls {
     /// The preview of a batch repair ends with the run whose history exceeds this sum.
     private static let previewedByteCountMax = 32 << 20
 
-    private enum Outcome: Sendable {
-        case planned(PlannedRepair)
-        case repeated(runID: String)
-    }
-
     let workflows: Workflows
 
     func register(on router: Router) {
@@ -26,15 +21,15 @@ struct RepairCalls {
         router.serve(planBatchRepair)
         router.serve(startBatchRepair)
         router.serve(startBatchPause)
+        router.serve(examineRelative)
+        router.serve(resetRelative)
     }
 
     func planRepair(_ call: any ServiceCall, _ request: PlanRepairRequest) {
-        read(request.workflowID, run: request.run, in: request.namespaceName, for: call) {
-            run, reader throws(StorageError) -> RepairPlan in
-            var planner = RepairPlanner(reader, allowsRepeats: request.allowsRepeats)
-            return try planner.plan(run, eventID: request.eventID).plan
-        } completion: {
-            call.respond($0)
+        let session = session(in: request.namespaceName, for: call, allowsRepeats: request.allowsRepeats)
+        session.plan(request.workflowID, run: request.run, eventID: request.eventID) { outcome in
+            guard case .planned(let repair) = outcome else { return call.failForUnknownWorkflow(request.workflowID) }
+            call.respond(repair.plan)
         }
     }
 
@@ -46,56 +41,45 @@ struct RepairCalls {
             reason: request.reason,
             requestID: request.requestID.isEmpty ? workflows.node.makeRequestID() : request.requestID,
             identity: request.identity)
-        read(request.workflowID, run: request.run, in: request.namespaceName, for: call) {
-            run, reader throws(StorageError) -> Outcome in
-            var planner = RepairPlanner(reader, allowsRepeats: request.allowsRepeats, request: reset)
-            if let result = try planner.result(for: run) { return .repeated(runID: result.state.runID) }
-            return .planned(try planner.plan(run))
-        } completion: { outcome in
+        var session = session(in: request.namespaceName, for: call, allowsRepeats: request.allowsRepeats)
+        session.request = reset
+        session.plan(request.workflowID, run: request.run) { [session] outcome in
             switch outcome {
+            case nil: call.failForUnknownWorkflow(request.workflowID)
             case .repeated(let runID): call.respond(RepairRunResponse(runID: runID))
-            case .planned(let repair): propose(repair.resets[...], repair.plan, in: request.namespaceName, for: call)
+            case .planned(let repair):
+                guard let last = repair.resets.last else { return call.fail(.failedPrecondition, repair.plan.refusal) }
+                session.reset(children: repair.resets.dropLast(), by: call.principal) {
+                    session.reset(last, by: call.principal) {
+                        call.respond(RepairRunResponse(runID: $0, plan: repair.plan))
+                    }
+                }
             }
         }
     }
 
-    /// If the call ends between two resets, the next one finds those children repaired, and continues with the rest.
-    private func propose(
-        _ resets: ArraySlice<ExecutionCommand.Reset>, _ plan: RepairPlan, in namespace: String,
-        for call: any ServiceCall
-    ) {
-        guard let next = resets.first else { return call.fail(.failedPrecondition, plan.refusal) }
-        ResetProposal(next.request, repair: next.repair, in: namespace, for: call, workflows) { reset in
-            workflows.dispatcher.propose(.reset(reset), in: namespace, by: call.principal) { result in
-                if resets.count > 1, case .success(.started) = result {
-                    return propose(resets.dropFirst(), plan, in: namespace, for: call)
-                }
-                call.respond(to: result) { result in
-                    guard case .started(_, let runID, _, _) = result else { return nil }
-                    return RepairRunResponse(runID: runID, plan: plan)
-                }
-            }
-        }.begin()
+    func examineRelative(_ call: any ServiceCall, _ question: ExamineRelativeRequest) {
+        var session = session(in: question.namespaceName, for: call, allowsRepeats: question.allowsRepeats)
+        session.request = (try? .init(stored: question.resetRequest)) ?? .init()
+        session.inquire { planner, _ throws(StorageError) -> ExamineRelativeResponse? in
+            planner.relatives.owns(question.workflowID) ? try planner.answer(question) : nil
+        } completion: { answer in
+            if let answer { call.respond(answer) } else { call.failAsMoved() }
+        }
     }
 
-    private func read<Output: Sendable>(
-        _ workflowID: String, run id: String, in name: String, for call: any ServiceCall,
-        _ query: @escaping @Sendable (Execution, RunReader) throws(StorageError) -> Output,
-        completion: @escaping (Output) -> Void
-    ) {
-        VisibilityCalls(workflows: workflows).search(FilterSyntax(), in: name, for: call) {
-            search, _ throws(StorageError) -> Output? in
-            let reader = RunReader(search.database, group: search.scope.group)
-            guard let run = try reader.workflow(workflowID, run: id, in: search.scope.namespace.namespace),
-                run.state.listedEndMilliseconds >= search.scope.expiryMilliseconds
-            else { return nil }
-            return try query(run, reader)
-        } completion: { output in
-            guard let output else {
-                return call.fail(.notFound, "workflow not found for ID: \(workflowID.prefix(255))")
-            }
-            completion(output)
+    func resetRelative(_ call: any ServiceCall, _ request: ResetRelativeRequest) {
+        guard let reset = try? ExecutionCommand.Reset(stored: request.command) else {
+            return call.fail(.invalidArgument, "the request has no reset")
         }
+        session(in: request.namespaceName, for: call).reset(reset, by: request.principal) { _ in
+            call.respond(ResetRelativeResponse())
+        }
+    }
+
+    private func session(in namespace: String, for call: any ServiceCall, allowsRepeats: Bool = false) -> RepairSession
+    {
+        RepairSession(workflows: workflows, namespace: namespace, call: call, allowsRepeats: allowsRepeats)
     }
 
     private static func problem(in texts: [String]) -> String? {
@@ -110,8 +94,29 @@ struct RepairCalls {
         let lists = VisibilityCalls(workflows: workflows)
         guard let filter = lists.filter(request.query, call) else { return }
         lists.search(filter, in: request.namespaceName, for: call) { search, condition throws(StorageError) in
-            try Self.preview(search, condition.withoutSuccessors, allowsRepeats: request.allowsRepeats).encoded()
+            try Self.preview(search, condition.withoutSuccessors, allowsRepeats: request.allowsRepeats)
+        } completion: { preview in
+            complete(preview, session(in: request.namespaceName, for: call, allowsRepeats: request.allowsRepeats))
         }
+    }
+
+    /// Plans again for each run that needs other shards, and then answers with the sums.
+    private func complete(_ preview: PlanBatchRepairResponse, _ session: RepairSession) {
+        var response = preview
+        if let place = preview.plans.firstIndex(where: { $0.obstacle == RemoteRelatives.obstacle }) {
+            let open = response.plans.remove(at: place)
+            return session.plan(open.workflowID, run: open.runID) { outcome in
+                if case .planned(let repair) = outcome { response.plans.insert(repair.plan, at: place) }
+                complete(response, session)
+            }
+        }
+        var sum = RepairPlan()
+        for plan in preview.plans where plan.obstacle.isEmpty {
+            response.repairableCount += 1
+            sum.include(plan)
+        }
+        (response.repeatedSteps, response.warnings) = (sum.repeatedSteps, sum.warnings)
+        session.call.respond(response)
     }
 
     private static func preview(_ search: RunSearch, _ condition: Condition, allowsRepeats: Bool) throws(StorageError)
@@ -124,18 +129,12 @@ struct RepairCalls {
             return runs.count < previewedRunCountMax && byteCount < previewedByteCountMax
         }
         var response = PlanBatchRepairResponse(count: UInt64(clamping: try search.count(condition).values.reduce(0, +)))
-        var (sum, readByteCount) = (RepairPlan(), 0)
+        var readByteCount = 0
         for run in runs where readByteCount < previewedByteCountMax {
-            var planner = RepairPlanner(
-                RunReader(search.database, group: search.scope.group), allowsRepeats: allowsRepeats)
-            let plan = try planner.plan(run).plan
+            var planner = RepairPlanner(search, allowsRepeats: allowsRepeats)
+            response.plans.append(try planner.plan(run).plan)
             readByteCount += planner.byteCount
-            response.plans.append(plan)
-            guard plan.obstacle.isEmpty else { continue }
-            response.repairableCount += 1
-            sum.include(plan)
         }
-        (response.repeatedSteps, response.warnings) = (sum.repeatedSteps, sum.warnings)
         return response
     }
 
@@ -166,4 +165,10 @@ struct RepairCalls {
 
 extension RepairPlan {
     var refusal: String { "workflow '\(workflowID)' was not reset. \(obstacle)" }
+}
+
+extension ServiceCall {
+    fileprivate func failForUnknownWorkflow(_ id: String) {
+        fail(.notFound, "workflow not found for ID: \(id.prefix(255))")
+    }
 }

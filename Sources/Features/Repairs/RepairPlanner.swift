@@ -21,6 +21,9 @@ struct RepairPlanner {
     /// A repair reads no further history of a child or a parent once those that it has read exceed this sum.
     static let repairedByteCountMax = 64 << 20
 
+    private static let excess =
+        "The failed child workflows are too many or too large for one reset. Retry the children first."
+
     /// What a plan needs of one history.
     private struct Findings {
         let point: RepairPoint
@@ -29,7 +32,9 @@ struct RepairPlanner {
         let lacksRoom: Bool
     }
 
-    private let reader: RunReader
+    let reader: RunReader
+    var relatives: RemoteRelatives
+    private let namespace: Namespace.Number
     private let allowsRepeats: Bool
     /// Has the reason, the identity and the request id of all resets.
     private let request: Temporal.ResetWorkflowExecutionRequest
@@ -38,13 +43,15 @@ struct RepairPlanner {
     /// The size of the histories that it has read.
     private(set) var byteCount = 0
 
-    init(_ reader: RunReader, allowsRepeats: Bool, request: Temporal.ResetWorkflowExecutionRequest = .init()) {
-        (self.reader, self.allowsRepeats, self.request) = (reader, allowsRepeats, request)
+    init(_ search: RunSearch, allowsRepeats: Bool, request: Temporal.ResetWorkflowExecutionRequest = .init()) {
+        reader = RunReader(search.database, group: search.scope.group)
+        relatives = RemoteRelatives(in: search.scope.name, range: search.scope.range)
+        (namespace, self.allowsRepeats, self.request) = (search.scope.namespace.namespace, allowsRepeats, request)
     }
 
     /// The newest run of the workflow, if this same request has made it.
     func result(for run: Execution) throws(StorageError) -> Execution? {
-        try newest(run.request.workflowID, beside: run).flatMap { isResult($0) ? $0 : nil }
+        try newest(run.request.workflowID).flatMap { isResult($0) ? $0 : nil }
     }
 
     private func isResult(_ run: Execution) -> Bool {
@@ -65,7 +72,43 @@ struct RepairPlanner {
             repair.plan.obstacle = (error as? RepairObstacle)?.text ?? "The run cannot be read: \(error)."
             repair.resets = []
         }
+        if level == 0, !relatives.questions.isEmpty {
+            (repair.plan.obstacle, repair.resets) = (RemoteRelatives.obstacle, [])
+        }
         return repair
+    }
+
+    /// Continues the work of a planner in another shard.
+    mutating func answer(_ question: ExamineRelativeRequest) throws(StorageError) -> ExamineRelativeResponse {
+        var answer = ExamineRelativeResponse(mayHaveReacted: true)
+        let level = Int(question.level)
+        if question.initiatedEventID == 0 {
+            let repair = try plan(child: .init(workflowID: question.workflowID, runID: question.run), level: level)
+            (answer.plan, answer.resets) = (repair?.plan, repair?.resets.map { $0.encoded() } ?? [])
+        } else if let parent = try reader.workflow(question.workflowID, run: question.run, in: namespace) {
+            do {
+                answer.mayHaveReacted = try mayHaveReacted(parent, toChildOf: question.initiatedEventID, level: level)
+            } catch {
+                if let error = error as? StorageError { throw error }
+            }
+        }
+        answer.isTooLarge = isTooLarge
+        (answer.runCount, answer.byteCount) = (UInt32(clamping: runCount), UInt32(clamping: byteCount))
+        return answer
+    }
+
+    /// Returns nil until the shard of the relative has answered.
+    /// - Parameter eventID: not 0: the relative is a parent, and this event has started its child.
+    private mutating func ask(about relative: Temporal.WorkflowExecution, eventID: Int64 = 0, level: Int)
+        -> ExamineRelativeResponse?
+    {
+        let question = ExamineRelativeRequest(
+            namespace: relatives.namespace, workflowID: relative.workflowID, run: relative.runID,
+            initiatedEventID: eventID, level: UInt32(clamping: level), allowsRepeats: allowsRepeats,
+            resetRequest: request.encoded())
+        guard let answer = relatives.answer(to: question) else { return nil }
+        (runCount, byteCount) = (runCount + Int(answer.runCount), byteCount + Int(answer.byteCount))
+        return answer
     }
 
     private mutating func describe(_ plan: inout RepairPlan, _ run: Execution, eventID: Int64) throws {
@@ -86,10 +129,9 @@ struct RepairPlanner {
         runCount += 1
         isTooLarge = runCount > Self.repairedRunCountMax || byteCount > Self.repairedByteCountMax
         guard !isTooLarge, level <= Self.repairedLevelCountMax else {
-            throw RepairObstacle(
-                "The failed child workflows are too many or too large for one reset. Retry the children first.")
+            throw RepairObstacle(Self.excess)
         }
-        guard try newest(run.request.workflowID, beside: run)?.id == run.id else {
+        guard try newest(run.request.workflowID)?.id == run.id else {
             throw RepairObstacle(
                 "The workflow has a newer run, whose steps a retry of this run would repeat. Use the newest run.")
         }
@@ -136,16 +178,23 @@ struct RepairPlanner {
     /// False if the parent has finished without waiting for the child, or if a safe repair of it would retry the child too.
     private mutating func parentMayHaveReacted(to child: Execution, level: Int = 0) throws -> Bool {
         guard let link = child.state.parent else { return false }
-        guard level < Self.repairedLevelCountMax, byteCount <= Self.repairedByteCountMax,
-            let parent = try reader.runWithoutEvents(link.run)?.get(), !parent.isRunning
-        else { return true }
-        if parent.state.status == .completed || parent.state.status == .continuedAsNew {
-            return RunSteps(of: try read(parent))[link.initiatedEventID]?.endID != Int64.max
+        guard level < Self.repairedLevelCountMax, byteCount <= Self.repairedByteCountMax else { return true }
+        guard relatives.owns(link.execution.workflowID) else {
+            return ask(about: link.execution, eventID: link.initiatedEventID, level: level)?.mayHaveReacted ?? true
         }
-        guard try newest(parent.request.workflowID, beside: parent)?.id == parent.id else { return true }
+        guard let parent = try reader.runWithoutEvents(link.run)?.get() else { return true }
+        return try mayHaveReacted(parent, toChildOf: link.initiatedEventID, level: level)
+    }
+
+    private mutating func mayHaveReacted(_ parent: Execution, toChildOf eventID: Int64, level: Int) throws -> Bool {
+        guard !parent.isRunning else { return true }
+        if parent.state.status == .completed || parent.state.status == .continuedAsNew {
+            return RunSteps(of: try read(parent))[eventID]?.endID != Int64.max
+        }
+        guard try newest(parent.request.workflowID)?.id == parent.id else { return true }
         let found: Findings
         do { found = try examine(parent) } catch is RepairObstacle { return true }
-        guard let step = found.steps[link.initiatedEventID], found.point.risks(for: parent, found.steps).isEmpty,
+        guard let step = found.steps[eventID], found.point.risks(for: parent, found.steps).isEmpty,
             step.endID == .max || found.point.retried.contains(step.eventID)
         else { return true }
         return try parentMayHaveReacted(to: parent, level: level + 1)
@@ -177,7 +226,7 @@ struct RepairPlanner {
         of run: Execution, _ steps: RunSteps, _ point: inout RepairPoint, to repair: inout PlannedRepair, level: Int
     ) throws {
         for step in steps.open(at: point.eventID) where step.endID == .max || point.retried.contains(step.eventID) {
-            guard let child = step.child, let own = try plan(child: child, of: run, level: level + 1) else { continue }
+            guard let child = step.child, let own = try plan(child: child, level: level + 1) else { continue }
             if own.plan.obstacle.isEmpty {
                 repair.resets += own.resets
                 repair.plan.include(own.plan)
@@ -198,10 +247,17 @@ struct RepairPlanner {
     }
 
     /// Nil: the child needs no repair, or has had it.
-    private mutating func plan(child: Temporal.WorkflowExecution, of parent: Execution, level: Int) throws(StorageError)
+    private mutating func plan(child: Temporal.WorkflowExecution, level: Int) throws(StorageError)
         -> PlannedRepair?
     {
-        guard let last = try newest(child.workflowID, beside: parent), last.state.firstRunID == child.runID else {
+        guard relatives.owns(child.workflowID) else {
+            guard let answer = ask(about: child, level: level), let plan = answer.plan else { return nil }
+            isTooLarge =
+                answer.isTooLarge || runCount > Self.repairedRunCountMax || byteCount > Self.repairedByteCountMax
+            if isTooLarge { return PlannedRepair(plan: RepairPlan(obstacle: Self.excess)) }
+            return PlannedRepair(plan: plan, resets: answer.resets.compactMap { try? .init(stored: $0) })
+        }
+        guard let last = try newest(child.workflowID), last.state.firstRunID == child.runID else {
             return PlannedRepair(
                 plan: RepairPlan(obstacle: "The run is no longer stored, or its workflow was started again."))
         }
@@ -215,7 +271,7 @@ struct RepairPlanner {
         return whole
     }
 
-    private func newest(_ workflowID: String, beside run: Execution) throws(StorageError) -> Execution? {
-        try reader.workflow(workflowID, run: "", in: run.state.namespace)
+    private func newest(_ workflowID: String) throws(StorageError) -> Execution? {
+        try reader.workflow(workflowID, run: "", in: namespace)
     }
 }

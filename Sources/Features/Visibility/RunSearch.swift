@@ -16,6 +16,9 @@ struct SearchScope: Sendable {
     var pollers: Pollers?
     /// Rows that are read to learn whether a source is small. Tests lower it.
     var probeCount: Int64 = 5_000
+    /// The name of the namespace, and what this group has of it.
+    var name = ""
+    var range = HashRange.whole
 }
 
 /// Finds the runs of one namespace in the store, within one read transaction.

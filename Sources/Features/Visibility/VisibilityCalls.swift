@@ -102,7 +102,8 @@ struct VisibilityCalls {
             let scope = SearchScope(
                 namespace: kind.section(of: namespace.number),
                 expiryMilliseconds: namespace.expiry(at: engine.newestMilliseconds),
-                registered: namespace.record.searchAttributes, group: workflows.group.id, pollers: pollers)
+                registered: namespace.record.searchAttributes, group: workflows.group.id, pollers: pollers,
+                name: namespace.name, range: namespace.range)
             workflows.runs.scan(for: call, of: namespace.number) {
                 database throws(StorageError) -> Result<Output, FilterProblem> in
                 let search = RunSearch(database, scope)

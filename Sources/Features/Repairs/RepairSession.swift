@@ -1,0 +1,153 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralProtobuf
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralTransport
+import RaftoralWorkflows
+
+/// Plans and carries out one repair. The planner reads only this group's store, so it runs again once other shards have answered
+/// its questions about children and parents. No completion is called if the call fails.
+struct RepairSession {
+    enum Outcome: Sendable {
+        case planned(PlannedRepair)
+        case repeated(runID: String)
+    }
+
+    /// How often one repair asks other shards about further children and parents.
+    private static let inquiryRoundCountMax = 16
+
+    let workflows: Workflows
+    let namespace: String
+    let call: any ServiceCall
+    var allowsRepeats = false
+    /// Has the reason, the identity and the request id of all resets.
+    var request = Temporal.ResetWorkflowExecutionRequest()
+
+    // MARK: - Planning
+
+    /// - Parameter completion: gets nil if there is no such run.
+    func plan(_ workflowID: String, run id: String, eventID: Int64 = 0, completion: @escaping (Outcome?) -> Void) {
+        inquire { planner, search throws(StorageError) -> Outcome? in
+            guard let run = try planner.reader.workflow(workflowID, run: id, in: search.scope.namespace.namespace),
+                run.state.listedEndMilliseconds >= search.scope.expiryMilliseconds,
+                planner.relatives.owns(run.request.workflowID)
+            else { return nil }
+            if let result = try planner.result(for: run) { return .repeated(runID: result.state.runID) }
+            return .planned(try planner.plan(run, eventID: eventID))
+        } completion: {
+            completion($0)
+        }
+    }
+
+    func inquire<Output: Sendable>(
+        knowing answers: [[UInt8]: ExamineRelativeResponse] = [:], round: Int = 0,
+        _ query: @escaping @Sendable (inout RepairPlanner, RunSearch) throws(StorageError) -> Output,
+        completion: @escaping (Output) -> Void
+    ) {
+        guard round <= Self.inquiryRoundCountMax else {
+            return call.fail(.unavailable, "the workflow has kept changing while its repair was planned: try again")
+        }
+        VisibilityCalls(workflows: workflows).search(FilterSyntax(), in: namespace, for: call) {
+            [allowsRepeats, request] search, _ throws(StorageError) -> (Output, [ExamineRelativeRequest]) in
+            var planner = RepairPlanner(search, allowsRepeats: allowsRepeats, request: request)
+            planner.relatives.answers = answers
+            return (try query(&planner, search), planner.relatives.questions)
+        } completion: { output, questions in
+            guard !questions.isEmpty else { return completion(output) }
+            ask(questions[...], knowing: answers) {
+                inquire(knowing: $0, round: round + 1, query, completion: completion)
+            }
+        }
+    }
+
+    /// Asks one question at a time, and none beyond the limits of a repair.
+    private func ask(
+        _ questions: ArraySlice<ExamineRelativeRequest>, knowing answers: [[UInt8]: ExamineRelativeResponse],
+        completion: @escaping ([[UInt8]: ExamineRelativeResponse]) -> Void
+    ) {
+        var (answers, runCount, byteCount) = (answers, 0, 0)
+        func ask(_ rest: ArraySlice<ExamineRelativeRequest>) {
+            guard let question = rest.first, runCount <= RepairPlanner.repairedRunCountMax,
+                byteCount <= RepairPlanner.repairedByteCountMax
+            else { return completion(answers) }
+            send(question, about: question.workflowID) { answer in
+                answers[question.encoded()] = answer
+                (runCount, byteCount) = (runCount + Int(answer.runCount), byteCount + Int(answer.byteCount))
+                ask(rest.dropFirst())
+            }
+        }
+        ask(questions)
+    }
+
+    // MARK: - Resetting
+
+    /// If the call ends between two resets, the next one finds those children repaired, and continues with the rest.
+    func reset(
+        children: ArraySlice<ExecutionCommand.Reset>, by principal: [UInt8], completion: @escaping () -> Void
+    ) {
+        guard let next = children.first else { return completion() }
+        let proceed = { reset(children: children.dropFirst(), by: principal, completion: completion) }
+        let id = next.request.workflowExecution?.workflowID ?? ""
+        guard workflows.engine.namespaces[namespace]?.owns(id: id) == false else {
+            return reset(next, by: principal) { _ in proceed() }
+        }
+        send(ResetRelativeRequest(namespace: namespace, command: next.encoded(), principal: principal), about: id) {
+            _ in proceed()
+        }
+    }
+
+    /// - Parameter completion: gets the id of the new run.
+    func reset(_ planned: ExecutionCommand.Reset, by principal: [UInt8], completion: @escaping (String) -> Void) {
+        ResetProposal(planned.request, repair: planned.repair, in: namespace, for: call, workflows) { reset in
+            workflows.dispatcher.propose(.reset(reset), in: namespace, by: principal) { result in
+                if case .success(.started(_, let runID, _, _)) = result { return completion(runID) }
+                call.respond(to: result) { _ in nil }
+            }
+        }.begin()
+    }
+
+    private func send<Request: MethodRequest>(
+        _ request: Request, about workflowID: String, completion: @escaping (Request.Answer) -> Void
+    ) {
+        guard !call.isCancelled else { return }
+        let target = GroupTarget.shard(namespace, hash: StableHash.workflow(workflowID, in: namespace))
+        let timeout = Nanoseconds.milliseconds(workflows.node.limits.node.listMillisecondsMax)
+        call.onCancel = workflows.router?.callGroup(target, request, timeout: timeout) { result in
+            switch result {
+            case .success(let answer): completion(answer)
+            case .failure(let status):
+                let isLost = status.code == .deadlineExceeded || status.code == .cancelled
+                call.fail(isLost ? .unavailable : status.code, "workflow '\(workflowID)': \(status.message)")
+            }
+        }
+    }
+}
+
+/// What a planner knows, and has yet to learn, of runs in other shards.
+struct RemoteRelatives {
+    /// The obstacle of a plan with open questions.
+    static let obstacle = "The workflow has a child or a parent in another group, which has not been asked yet."
+
+    let namespace: String
+    let range: HashRange
+    /// By the encoded question.
+    var answers: [[UInt8]: ExamineRelativeResponse] = [:]
+    private(set) var questions: [ExamineRelativeRequest] = []
+
+    init(in namespace: String, range: HashRange) { (self.namespace, self.range) = (namespace, range) }
+
+    func owns(_ workflowID: String) -> Bool {
+        range.isWhole || range.contains(StableHash.workflow(workflowID, in: namespace))
+    }
+
+    /// Returns nil for a question that has yet to be asked.
+    mutating func answer(to question: ExamineRelativeRequest) -> ExamineRelativeResponse? {
+        let answer = answers[question.encoded()]
+        if answer == nil { questions.append(question) }
+        return answer
+    }
+}

@@ -78,7 +78,7 @@ package final class Workflows: GroupService {
         TemporalService(workflows: self).register(on: router)
     }
 
-    /// Adds the job of a feature. It gets `tick`, `reconcile`, `didInstallSnapshot`, `collect` and `stop`.
+    /// Adds the job of a feature. It gets `tick`, `reconcile`, `didInstallSnapshot`, `collect`, `drain` and `stop`.
     package func add(_ job: any GroupService) {
         jobs.append(job)
         if let job = job as? any EffectJob { effectJobs.append(job) }
@@ -242,7 +242,10 @@ package final class Workflows: GroupService {
         for job in jobs { job.reconcile(now: now) }
     }
 
-    package func drain() { runs.waiters.failAll() }
+    package func drain() {
+        runs.waiters.failAll()
+        for job in jobs { job.drain() }
+    }
 
     package func stop() {
         ownership.runtime.stop()

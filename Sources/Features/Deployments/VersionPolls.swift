@@ -110,23 +110,6 @@ extension Workflows {
                 || workers?.isPolled(within: TaskDispatcher.pollerMemory, now: dispatcher.now) == true
         }
     }
-
-    /// Describes the queues with the figures of those tasks that go to the version.
-    func describe(
-        _ queues: [VersionQueue], of version: VersionRecord, _ deployment: DeploymentRecord, for call: any ServiceCall,
-        completion: @escaping ([Temporal.DescribeWorkerDeploymentVersionResponse.VersionTaskQueue]) -> Void
-    ) {
-        let found = queues.map {
-            QueueDescription(TaskQueueKey($0, version, deployment), $0.type, self, isOfAllVersions: false)
-        }
-        countBacklogs(of: found, for: call) { described in
-            completion(
-                described.map {
-                    .init(
-                        name: $0.name, type: $0.type, stats: $0.stats, statsByPriorityKey: $0.statsByPriority)
-                })
-        }
-    }
 }
 
 extension TaskQueueKey {

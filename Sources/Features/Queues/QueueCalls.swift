@@ -14,7 +14,8 @@ package struct QueueCalls: FeatureCalls {
 
     package static func start(in workflows: Workflows, _ router: Router) {
         let calls = Self(workflows: workflows)
-        router.serve(calls.describeTaskQueue)
+        router.serve(calls.describeTaskQueue).whenSpread = { [unowned router] in calls.describeShards($0, $1, router) }
+        router.serve(workflows.describeVersionQueues)
         router.serve(calls.updateTaskQueueConfig)
         router.serve(calls.listTaskQueuePartitions)
         router.serve(calls.setLimit)

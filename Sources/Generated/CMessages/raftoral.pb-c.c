@@ -913,6 +913,96 @@ void   raftoral__task_notice__free_unpacked
   assert(message->base.descriptor == &raftoral__task_notice__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__describe_version_queues_request__init
+                     (Raftoral__DescribeVersionQueuesRequest         *message)
+{
+  static const Raftoral__DescribeVersionQueuesRequest init_value = RAFTORAL__DESCRIBE_VERSION_QUEUES_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__describe_version_queues_request__get_packed_size
+                     (const Raftoral__DescribeVersionQueuesRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__describe_version_queues_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__describe_version_queues_request__pack
+                     (const Raftoral__DescribeVersionQueuesRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__describe_version_queues_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__describe_version_queues_request__pack_to_buffer
+                     (const Raftoral__DescribeVersionQueuesRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__describe_version_queues_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__DescribeVersionQueuesRequest *
+       raftoral__describe_version_queues_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__DescribeVersionQueuesRequest *)
+     protobuf_c_message_unpack (&raftoral__describe_version_queues_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__describe_version_queues_request__free_unpacked
+                     (Raftoral__DescribeVersionQueuesRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__describe_version_queues_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__describe_version_queues_response__init
+                     (Raftoral__DescribeVersionQueuesResponse         *message)
+{
+  static const Raftoral__DescribeVersionQueuesResponse init_value = RAFTORAL__DESCRIBE_VERSION_QUEUES_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__describe_version_queues_response__get_packed_size
+                     (const Raftoral__DescribeVersionQueuesResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__describe_version_queues_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__describe_version_queues_response__pack
+                     (const Raftoral__DescribeVersionQueuesResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__describe_version_queues_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__describe_version_queues_response__pack_to_buffer
+                     (const Raftoral__DescribeVersionQueuesResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__describe_version_queues_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__DescribeVersionQueuesResponse *
+       raftoral__describe_version_queues_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__DescribeVersionQueuesResponse *)
+     protobuf_c_message_unpack (&raftoral__describe_version_queues_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__describe_version_queues_response__free_unpacked
+                     (Raftoral__DescribeVersionQueuesResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__describe_version_queues_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__return_task_request__init
                      (Raftoral__ReturnTaskRequest         *message)
 {
@@ -7707,6 +7797,108 @@ const ProtobufCMessageDescriptor raftoral__task_notice__descriptor =
   raftoral__task_notice__field_indices_by_name,
   1,  raftoral__task_notice__number_ranges,
   (ProtobufCMessageInit) raftoral__task_notice__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__describe_version_queues_request__field_descriptors[3] =
+{
+  {
+    "namespace_number",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeVersionQueuesRequest, namespace_number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeVersionQueuesRequest, version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "queues",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Raftoral__DescribeVersionQueuesRequest, n_queues),
+    offsetof(Raftoral__DescribeVersionQueuesRequest, queues),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__describe_version_queues_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace_number */
+  2,   /* field[2] = queues */
+  1,   /* field[1] = version */
+};
+static const ProtobufCIntRange raftoral__describe_version_queues_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__describe_version_queues_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DescribeVersionQueuesRequest",
+  "DescribeVersionQueuesRequest",
+  "Raftoral__DescribeVersionQueuesRequest",
+  "raftoral",
+  sizeof(Raftoral__DescribeVersionQueuesRequest),
+  3,
+  raftoral__describe_version_queues_request__field_descriptors,
+  raftoral__describe_version_queues_request__field_indices_by_name,
+  1,  raftoral__describe_version_queues_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__describe_version_queues_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__describe_version_queues_response__field_descriptors[1] =
+{
+  {
+    "queues",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeVersionQueuesResponse, queues),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__describe_version_queues_response__field_indices_by_name[] = {
+  0,   /* field[0] = queues */
+};
+static const ProtobufCIntRange raftoral__describe_version_queues_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__describe_version_queues_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DescribeVersionQueuesResponse",
+  "DescribeVersionQueuesResponse",
+  "Raftoral__DescribeVersionQueuesResponse",
+  "raftoral",
+  sizeof(Raftoral__DescribeVersionQueuesResponse),
+  1,
+  raftoral__describe_version_queues_response__field_descriptors,
+  raftoral__describe_version_queues_response__field_indices_by_name,
+  1,  raftoral__describe_version_queues_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__describe_version_queues_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__return_task_request__field_descriptors[1] =
@@ -17047,7 +17239,7 @@ const ProtobufCEnumDescriptor raftoral__id_conflict__descriptor =
   raftoral__id_conflict__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[19] =
+static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[20] =
 {
   { "SendMessage", &raftoral__raft_message__descriptor, &raftoral__message_response__descriptor },
   { "Discover", &raftoral__discovery_request__descriptor, &raftoral__discovery_response__descriptor },
@@ -17060,6 +17252,7 @@ static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptor
   { "Forward", &raftoral__forwarded_call__descriptor, &raftoral__forwarded_answer__descriptor },
   { "ProbeGroup", &raftoral__probe_group_request__descriptor, &raftoral__probe_group_response__descriptor },
   { "FindTask", &raftoral__find_task_request__descriptor, &raftoral__find_task_response__descriptor },
+  { "DescribeVersionQueues", &raftoral__describe_version_queues_request__descriptor, &raftoral__describe_version_queues_response__descriptor },
   { "ReturnTask", &raftoral__return_task_request__descriptor, &raftoral__message_response__descriptor },
   { "FailRefusedTask", &raftoral__fail_refused_task_request__descriptor, &raftoral__message_response__descriptor },
   { "RunNexusTask", &raftoral__run_nexus_task_request__descriptor, &raftoral__run_nexus_task_response__descriptor },
@@ -17070,11 +17263,12 @@ static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptor
   { "SyncRegistry", &raftoral__sync_registry_request__descriptor, &raftoral__sync_registry_response__descriptor },
 };
 const unsigned raftoral__raft_service__method_indices_by_name[] = {
-  16,        /* AddVersionQueue */
-  17,        /* CompleteNexusOperation */
+  17,        /* AddVersionQueue */
+  18,        /* CompleteNexusOperation */
+  11,        /* DescribeVersionQueues */
   1,        /* Discover */
-  12,        /* FailRefusedTask */
-  15,        /* FetchSettings */
+  13,        /* FailRefusedTask */
+  16,        /* FetchSettings */
   10,        /* FindTask */
   8,        /* Forward */
   6,        /* Handshake */
@@ -17083,12 +17277,12 @@ const unsigned raftoral__raft_service__method_indices_by_name[] = {
   9,        /* ProbeGroup */
   4,        /* ReadImage */
   7,        /* ReportInstances */
-  11,        /* ReturnTask */
-  13,        /* RunNexusTask */
+  12,        /* ReturnTask */
+  14,        /* RunNexusTask */
   0,        /* SendMessage */
   3,        /* StreamMessages */
-  18,        /* SyncRegistry */
-  14         /* SyncShard */
+  19,        /* SyncRegistry */
+  15         /* SyncShard */
 };
 const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
 {
@@ -17097,7 +17291,7 @@ const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
   "RaftService",
   "Raftoral__RaftService",
   "raftoral",
-  19,
+  20,
   raftoral__raft_service__method_descriptors,
   raftoral__raft_service__method_indices_by_name
 };
@@ -17189,13 +17383,21 @@ void raftoral__raft_service__find_task(ProtobufCService *service,
   assert(service->descriptor == &raftoral__raft_service__descriptor);
   service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__raft_service__describe_version_queues(ProtobufCService *service,
+                                                     const Raftoral__DescribeVersionQueuesRequest *input,
+                                                     Raftoral__DescribeVersionQueuesResponse_Closure closure,
+                                                     void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__raft_service__return_task(ProtobufCService *service,
                                          const Raftoral__ReturnTaskRequest *input,
                                          Raftoral__MessageResponse_Closure closure,
                                          void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__fail_refused_task(ProtobufCService *service,
                                                const Raftoral__FailRefusedTaskRequest *input,
@@ -17203,7 +17405,7 @@ void raftoral__raft_service__fail_refused_task(ProtobufCService *service,
                                                void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
                                             const Raftoral__RunNexusTaskRequest *input,
@@ -17211,7 +17413,7 @@ void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
                                             void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__sync_shard(ProtobufCService *service,
                                         const Raftoral__SyncShardRequest *input,
@@ -17219,7 +17421,7 @@ void raftoral__raft_service__sync_shard(ProtobufCService *service,
                                         void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 15, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__fetch_settings(ProtobufCService *service,
                                             const Raftoral__FetchSettingsRequest *input,
@@ -17227,7 +17429,7 @@ void raftoral__raft_service__fetch_settings(ProtobufCService *service,
                                             void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 15, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 16, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__add_version_queue(ProtobufCService *service,
                                                const Raftoral__AddVersionQueueRequest *input,
@@ -17235,7 +17437,7 @@ void raftoral__raft_service__add_version_queue(ProtobufCService *service,
                                                void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 16, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 17, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__complete_nexus_operation(ProtobufCService *service,
                                                       const Raftoral__CompleteNexusOperationRequest *input,
@@ -17243,7 +17445,7 @@ void raftoral__raft_service__complete_nexus_operation(ProtobufCService *service,
                                                       void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 17, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 18, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__sync_registry(ProtobufCService *service,
                                            const Raftoral__SyncRegistryRequest *input,
@@ -17251,7 +17453,7 @@ void raftoral__raft_service__sync_registry(ProtobufCService *service,
                                            void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 18, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 19, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                    Raftoral__RaftService_ServiceDestroy destroy)

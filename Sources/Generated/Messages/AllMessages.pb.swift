@@ -103,6 +103,8 @@ package enum AllMessages {
         FailRefusedTaskRequest.self,
         PollVisit.self,
         TaskNotice.self,
+        DescribeVersionQueuesRequest.self,
+        DescribeVersionQueuesResponse.self,
         ReturnTaskRequest.self,
         FindTaskRequest.self,
         FindTaskResponse.self,

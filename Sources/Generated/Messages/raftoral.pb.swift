@@ -1089,6 +1089,80 @@ extension TaskNotice: ProtobufMessage {
     }
 }
 
+public struct DescribeVersionQueuesRequest: WireMessage {
+    public var namespaceNumber: UInt32
+    public var version: String
+    /// The engine's VersionQueue.
+    public var queues: [[UInt8]]
+
+    public init(namespaceNumber: UInt32 = 0, version: String = "", queues: [[UInt8]] = []) {
+        self.namespaceNumber = namespaceNumber
+        self.version = version
+        self.queues = queues
+    }
+}
+
+extension DescribeVersionQueuesRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__DescribeVersionQueuesRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__describe_version_queues_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DescribeVersionQueuesRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__describe_version_queues_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespaceNumber: raw.pointee.namespace_number,
+            version: try FieldReader.text(raw.pointee.version, "raftoral.DescribeVersionQueuesRequest.version"),
+            queues: try FieldReader.list(raw.pointee.n_queues, raw.pointee.queues) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.queues.reversed() { writer.bytes(3, element) }
+        if !self.version.isEmpty { writer.text(2, self.version) }
+        if self.namespaceNumber != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.namespaceNumber)) }
+    }
+}
+
+public struct DescribeVersionQueuesResponse: WireMessage {
+    /// Temporal's DescribeWorkerDeploymentVersionResponse.
+    public var queues: [UInt8]
+
+    public init(queues: [UInt8] = []) {
+        self.queues = queues
+    }
+}
+
+extension DescribeVersionQueuesResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__DescribeVersionQueuesResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__describe_version_queues_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DescribeVersionQueuesResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__describe_version_queues_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            queues: FieldReader.bytes(raw.pointee.queues))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.queues.isEmpty { writer.bytes(1, self.queues) }
+    }
+}
+
 public struct ReturnTaskRequest: WireMessage {
     public var taskToken: [UInt8]
 
@@ -6301,6 +6375,7 @@ public enum RaftServicePath {
     public static let forward = "/raftoral.RaftService/Forward"
     public static let probeGroup = "/raftoral.RaftService/ProbeGroup"
     public static let findTask = "/raftoral.RaftService/FindTask"
+    public static let describeVersionQueues = "/raftoral.RaftService/DescribeVersionQueues"
     public static let returnTask = "/raftoral.RaftService/ReturnTask"
     public static let failRefusedTask = "/raftoral.RaftService/FailRefusedTask"
     public static let runNexusTask = "/raftoral.RaftService/RunNexusTask"
@@ -6359,6 +6434,11 @@ extension ProbeGroupRequest: MethodRequest {
 extension FindTaskRequest: MethodRequest {
     package typealias Answer = FindTaskResponse
     package static var methodPath: String { RaftServicePath.findTask }
+}
+
+extension DescribeVersionQueuesRequest: MethodRequest {
+    package typealias Answer = DescribeVersionQueuesResponse
+    package static var methodPath: String { RaftServicePath.describeVersionQueues }
 }
 
 extension ReturnTaskRequest: MethodRequest {

@@ -183,7 +183,11 @@ final class RoutedCall {
         if answer.forbidsRepetition { call.forbidRepetition() }
         if answer.hasCounted { routing.needsQuota = false }
         guard answer.detour != .noDetour else { return finish(with: answer) }
-        guard answer.detour != .allShards else { return request.serveSpread(call) }
+        guard answer.detour != .allShards else {
+            // By its id, a poll finds a task whose answer was lost.
+            let keepsID = request.method.loadKind == .poll && !callID.isEmpty
+            return request.serveSpread(keepsID ? RelayedCall(call, id: callID, copy: copy, isForwarded: false) : call)
+        }
         isWaitingForMove = answer.detour != .otherNode
         if isWaitingForMove { asksRegistry = answer.detour == .unknownName } else { obstacle = answer.message }
         // The time that a long poll has waited for its result is no part of the search.

@@ -190,10 +190,10 @@ final class PendingQueries {
         retryLater(number, query, after: query.patience)
         // A long replay takes its time.
         query.patience = min(2 * query.patience, .seconds(60))
-        // The token has no run. It names the node, the query and the namespace instead.
+        // The token has no run. It names the node, the query, the namespace and the shard instead.
         let token = TaskToken(
             scheduledEventID: Int64(bitPattern: node.id.rawValue), startedIndex: LogIndex(rawValue: number),
-            workflowHash: UInt64(run.state.namespace))
+            workflowHash: UInt64(run.state.namespace), check: run.namespace?.range.first ?? 0)
         var task = run.workflowTask.queryTaskAnswer(
             token: token.encoded(), query: query.query, hasCache: poller.isSticky)
         task.pollerScalingDecision = dispatcher.advice(for: poller, in: dispatcher.queues[poller.key])
@@ -238,6 +238,8 @@ final class PendingQueries {
     func failMoved() {
         let moved = queries.filter { dispatcher.engine.mayHaveMoved($0.value.run) }
         for number in moved.keys.ordered() { remove(number)?.call.failAsMoved() }
+        // The others have lost their queue if its range has narrowed.
+        for number in queries.keys.ordered() { dispatch(number) }
     }
 
     func failAll() {

@@ -86,6 +86,8 @@ extension Poller {
 
     /// Whether more polls would have let a task of the queue leave earlier.
     func isBehind(in queue: TaskQueue, hasBacklog: Bool) -> Bool {
-        isLate || queue.pollers.isEmpty && (hasBacklog || queue.lackedPollAt > arrival ?? .max) && !queue.holdsTasksBack
+        if isVisit, call.visit?.hasWaitingPolls == true { return false }
+        return isLate
+            || queue.pollers.isEmpty && (hasBacklog || queue.lackedPollAt > arrival ?? .max) && !queue.holdsTasksBack
     }
 }

@@ -16,7 +16,7 @@ package final class Poller {
     package let version: WorkerVersion
     fileprivate(set) var state = PollState.arrived
     fileprivate var timer: (any ScheduledTimer)?
-    /// The time at which the poll entered its queue.
+    /// The time at which the poll entered its queue, or its lobby.
     fileprivate(set) var arrival: Nanoseconds?
     /// The time at which the poll gets an empty answer.
     fileprivate var expiry = Nanoseconds.max
@@ -24,6 +24,8 @@ package final class Poller {
     var mayCache = false
     /// The poll's task has waited for it.
     var isLate = false
+    /// The poll comes from a lobby, and returns there without a task.
+    let isVisit: Bool
     /// The encoded `worker_version_capabilities` of the request.
     package var capabilities: [UInt8] = []
 
@@ -32,6 +34,7 @@ package final class Poller {
         version: WorkerVersion = .unversioned
     ) {
         self.call = call
+        isVisit = call.visit != nil
         self.key = isSticky ? key : key.of(version)
         self.version = version
         self.identity = identity
@@ -76,7 +79,7 @@ package final class Polls {
         }
         let (queue, now) = (queue(poller.key), node.clock.now)
         // An empty answer makes the worker close a poll. One that ignores advice gets no more of these than it had invitations.
-        if queuedCount >= advisor.budget, queue.pollers.count >= PollerAdvice.sparePollCount,
+        if queuedCount >= advisor.budget, queue.pollers.count >= PollerAdvice.sparePollCount, !poller.isVisit,
             advisor.takeBack(from: poller)
         {
             poller.end().respond([])
@@ -92,6 +95,11 @@ package final class Polls {
         }
         poller.state.enqueue()
         poller.arrival = now
+        if poller.isVisit, let visit = poller.call.visit {
+            patience = min(patience, .milliseconds(min(visit.stayMilliseconds, Lobby.parkedMillisecondsMax)))
+            poller.arrival = now - .milliseconds(min(visit.waitedMilliseconds, now / 1_000_000))
+            queue.watches?.didHear(from: visit.lobby, now: now)
+        }
         poller.expiry = now + patience
         watchExpiry(of: poller, in: queue, now: now)
         poller.call.onCancel = onCancel
@@ -187,7 +195,7 @@ package final class Polls {
     private func expire(_ poller: Poller) {
         poller.timer?.cancel()
         guard poller.state.expire() else { return }
-        _ = advisor.takeBack(from: poller)
+        if !poller.isVisit { _ = advisor.takeBack(from: poller) }
         dequeue(poller)
         poller.call.respond([])
     }

@@ -3,6 +3,8 @@ import RaftoralBase
 /// How many activities a queue may hand out each second, as an operator has set it, or else as its workers ask for it.
 struct RateLimit {
     var configured: Double?
+    /// The part of the rate that this shard may use.
+    var fraction: Double = 1
     private var asked: Double?
     private var askedAt: Nanoseconds = 0
     private var lastTaskAt: Nanoseconds?
@@ -23,7 +25,7 @@ struct RateLimit {
         }
     }
 
-    private var interval: Nanoseconds? { perSecond.map { Nanoseconds(min(1e9 / abs($0), 1e18)) } }
+    private var interval: Nanoseconds? { perSecond.map { Nanoseconds(min(1e9 / abs($0 * fraction), 1e18)) } }
 
     /// When the next task may leave.
     var nextTaskAt: Nanoseconds {

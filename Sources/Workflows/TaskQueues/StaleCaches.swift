@@ -29,7 +29,7 @@ final class StaleCaches {
         let rewoundIndex = dispatcher.engine.rewoundIndex
         guard run.id.index < rewoundIndex, poller.mayCache else { return false }
         let token = EvictionToken(
-            runID: run.state.runID, worker: poller.workerKey.isEmpty ? poller.identity : poller.workerKey,
+            run, worker: poller.workerKey.isEmpty ? poller.identity : poller.workerKey,
             rewoundIndex: rewoundIndex)
         let key = Key(namespace: run.state.namespace, token: token)
         if evicted.newer.contains(key) || evicted.older.contains(key) || isNewerThanThisNode(poller) { return false }
@@ -69,20 +69,29 @@ struct EvictionToken: Hashable {
     private static let prefix = Array("\0evict".utf8)
 
     private let hash: UInt64
+    /// Finds the shard. It is 0 and not encoded for a whole namespace, because nodes of release 0.3.0 may get the answer.
+    let workflowHash: UInt64
 
-    fileprivate init(runID: String, worker: String, rewoundIndex: LogIndex) {
+    fileprivate init(_ run: Execution, worker: String, rewoundIndex: LogIndex) {
         var hash = StableHash(seed: rewoundIndex.rawValue)
-        hash.add(runID)
+        hash.add(run.state.runID)
         hash.add(worker)
         self.hash = hash.mixed
+        workflowHash = run.namespace?.isSpread == true ? run.workflowHash : 0
     }
 
     init?(_ bytes: [UInt8]) {
-        guard bytes.first == 0, bytes.count == Self.prefix.count + 8, bytes.starts(with: Self.prefix) else {
+        guard bytes.first == 0, [8, 16].contains(bytes.count - Self.prefix.count), bytes.starts(with: Self.prefix)
+        else {
             return nil
         }
-        hash = bytes.suffix(8).reduce(0) { $0 << 8 | UInt64($1) }
+        let numbers = bytes.dropFirst(Self.prefix.count)
+        hash = numbers.prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
+        workflowHash = numbers.dropFirst(8).reduce(0) { $0 << 8 | UInt64($1) }
     }
 
-    fileprivate var encoded: [UInt8] { Self.prefix + withUnsafeBytes(of: hash.bigEndian, Array.init) }
+    fileprivate var encoded: [UInt8] {
+        let numbers = workflowHash == 0 ? [hash] : [hash, workflowHash]
+        return Self.prefix + numbers.flatMap { withUnsafeBytes(of: $0.bigEndian, Array.init) }
+    }
 }

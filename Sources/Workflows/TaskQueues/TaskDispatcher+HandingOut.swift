@@ -2,8 +2,6 @@ import RaftoralBase
 @_spi(Injected) import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
-import RaftoralMessages
-import RaftoralRouter
 import RaftoralTemporalMessages
 
 // How tasks come to workers: by the command that schedules them when a worker waits already, else through `HandOutBatcher`. The
@@ -65,7 +63,11 @@ extension TaskDispatcher {
         polls.reserveForReclaim(poller)
         let requestID = offered.add(poller, on: node)
         group.propose(.reclaimTask(token: token, requestID: requestID)) { [self] result in
-            if case .success(.refused(.moved)) = result { recentTasks.add(token, of: PollCopy(poller.call), now: now) }
+            if case .success(.refused(let reason)) = result, !returns.passOn(token, in: poller.key.namespace),
+                case .moved = reason
+            {
+                recentTasks.add(token, of: PollCopy(poller.call), now: now)
+            }
             if hasMissed(requestID, poller, result.commandError), result.commandError == nil { orElse() }
         }
     }
@@ -180,14 +182,14 @@ extension TaskDispatcher {
     func handOut(_ token: TaskToken, _ requestID: String) {
         switch offered.removeValue(forKey: requestID) {
         case .waiting(let poller)? where poller.call.isCancelled:
-            if !injectedBugs.contains(.keepsTasksOfDeadPolls) { requeue(token) }
+            if !injectedBugs.contains(.keepsTasksOfDeadPolls) { returns.giveBack(token) }
         case .waiting(let poller)? where recentTasks.isOutdated(PollCopy(poller.call)):
-            requeue(token)
+            returns.giveBack(token)
             poller.end().sendToLeader()
         // The same entry, or one that was applied with it, may have ended the task.
         case .waiting(let poller)?:
             if !give(token, to: poller), !injectedBugs.contains(.forgetsPolls) { pollAgain(poller) }
-        case .released?: requeue(token)
+        case .released?: returns.giveBack(token)
         case nil: claim(token, requestID)
         }
     }
@@ -222,16 +224,17 @@ extension TaskDispatcher {
                 staleCaches.evicts(
                     run, from: poller,
                     resume: { [weak weakTarget] in
-                        weakTarget?.object.proposeUntilApplied(.returnWorkflowTask(token: token))
+                        weakTarget?.object.returns.giveBack(workflowTask: token)
                     })
             {
                 return true
             }
             // A reclaimed task lacks the events since its first hand-out, so no query may travel with it.
             if poller.state.delivery == .reclaim { task?.queries = [:] }
-            // SDKs poll their own queue more while it has a backlog.
-            task?.backlogCountHint = Int64(queue?.taskCount ?? 0)
-            if poller.isSticky, let queue, queue.taskCount > 0 { queue.hintedAt = now }
+            // SDKs poll their own queue more while it has a backlog. A shard could not take such a hint back.
+            let backlogCount = poller.isSticky && poller.isVisit ? 0 : queue?.taskCount ?? 0
+            task?.backlogCountHint = Int64(backlogCount)
+            if poller.isSticky, backlogCount > 0 { queue?.hintedAt = now }
             task?.pollerScalingDecision = advice(for: poller, in: queue)
             answer = task?.encoded()
         } else {
@@ -246,31 +249,12 @@ extension TaskDispatcher {
         if isLeading, !poller.call.callID.isEmpty {
             // One answer has one task: the worker has not heard of the other, which a former leader handed out.
             let poll = PollCopy(poller.call)
-            if let other = recentTasks.take(poll), other != token { requeue(other) }
+            if let other = recentTasks.take(poll), other != token { returns.giveBack(other) }
             recentTasks.add(token, of: poll, now: now)
         }
+        if poller.isVisit, let queue { notices.didServe(poller, in: queue) }
         poller.end().respond(answer)
         return true
-    }
-
-    /// A token does not say which kind of task it has, so one of the two commands does nothing.
-    private func requeue(_ token: TaskToken) {
-        proposeUntilApplied(.returnWorkflowTask(token: token))
-        proposeUntilApplied(.returnActivity(token: token))
-    }
-
-    func returnTask(_ call: any ServiceCall, _ request: ReturnTaskRequest) {
-        requeueTask(ofLateAnswer: request.taskToken)
-        call.respond(MessageResponse(success: true))
-    }
-
-    /// The answer to a forwarded poll has come after its worker has gone.
-    func requeueTask(ofLateAnswer taskToken: [UInt8]?) {
-        // Queries have tokens of another kind, without a run.
-        guard let taskToken, !taskToken.isEmpty, let token = try? TaskToken(decoding: taskToken), token.run > 0 else {
-            return
-        }
-        requeue(token)
     }
 }
 

@@ -10,6 +10,10 @@ extension TaskDispatcher {
     func match(_ queue: TaskQueue) {
         var wakeAt = Nanoseconds.max
         while let entry = next(of: queue, &wakeAt) {
+            if queue.watches != nil, queue.pollers.isEmpty {
+                wakeAt = min(wakeAt, notices.announce(priority: entry.stored.priority.level, in: queue))
+                break
+            }
             if queue.key.kind == .admission { admit(entry, of: queue) } else { handOut(entry, of: queue) }
             // A proposal that fails at once has put its task back. The next one would fail likewise.
             if entries[entry.task]?.queue === queue {
@@ -39,7 +43,7 @@ extension TaskDispatcher {
 
     /// Whether a task could leave but for its fairness key.
     func isOpen(_ queue: TaskQueue) -> Bool {
-        if queue.key.kind != .admission, queue.pollers.isEmpty { return false }
+        if queue.key.kind != .admission, !queue.hasWorkers { return false }
         let promised = queue.promised.isEmpty ? 0 : queue.promised.values.reduce(0, +)
         return (queue.key.kind != .admission || promised < Self.admissionCountMax)
             && hasRoom(in: queue, key: nil, promised: promised)
@@ -85,7 +89,8 @@ extension TaskDispatcher {
         queue.servedAt = now
         queue.rates.whole.spend(now: queue.servedAt)
         guard let rate = queue.settings?.tasksPerSecondPerKey else { return }
-        queue.rates.ofKeys.spend(priority.fairnessKey, perSecond: rate * queue.weight(of: priority), now: now)
+        let share = rate * queue.weight(of: priority) * queue.range.fraction
+        queue.rates.ofKeys.spend(priority.fairnessKey, perSecond: share, now: now)
     }
 
     /// The task counts for the limits of its queue until the returned function is called.

@@ -31,7 +31,7 @@ extension TaskDispatcher {
     /// Versions that share a rate take turns: the one that has waited longest wakes first.
     func delay(of queue: TaskQueue) -> Nanoseconds {
         let earlier = versions(of: queue.key).count {
-            $0.servedAt < queue.servedAt && $0.taskCount > 0 && !$0.pollers.isEmpty
+            $0.servedAt < queue.servedAt && $0.taskCount > 0 && $0.hasWorkers
         }
         return earlier == 0 ? 0 : .milliseconds(UInt64(min(earlier + 1, 8)))
     }

@@ -41,6 +41,8 @@ package final class TaskDispatcher {
     var carriedQueries: CarriedQueries
     private(set) lazy var staleCaches = StaleCaches(self)
     private(set) lazy var weakTarget = WeakTarget(self)
+    private(set) lazy var notices = TaskNotices(self)
+    let returns: TaskReturns
     let batcher: HandOutBatcher
     let startedAt: Nanoseconds
 
@@ -49,6 +51,7 @@ package final class TaskDispatcher {
         self.machine = machine
         self.group = group
         batcher = HandOutBatcher(group, machine)
+        returns = TaskReturns(group, machine)
         startedAt = group.node.clock.now
         endedWorkers = EndedWorkers(limits: group.node.limits.node)
         carriedQueries = CarriedQueries(limits: group.node.limits.node)
@@ -91,15 +94,25 @@ package final class TaskDispatcher {
     /// Polls and queries follow their namespace. The store has the tasks of one that the group owns again.
     private func followOwnership() {
         knowsAllQueues = false
-        let left = queues.values.filter { engine.mayHaveMoved($0.key.namespace) }
+        let left = queues.values.filter { hasMoved($0.key.namespace, from: $0.range) }
         for call in drop(left.ordered { $0.key < $1.key }) { call.failAsMoved() }
         queries.failMoved()
         resumeAdmissions()
     }
 
+    /// A whole split may be applied before its effects are handled, so the dispatcher may never see the freeze.
+    private func hasMoved(_ namespace: Namespace.Number, from range: HashRange) -> Bool {
+        engine.namespaces[number: namespace].map { $0.range != range } ?? engine.mayHaveMoved(namespace)
+    }
+
+    /// A poll of a spread namespace has to come from a lobby, or it would miss the tasks of the other shards.
+    private func isMisplaced(_ poller: Poller) -> Bool {
+        poller.isVisit ? engine.mayHaveMoved(poller.key.namespace) : hasMoved(poller.key.namespace, from: .whole)
+    }
+
     /// Returns the calls of the polls that have waited in these queues.
     private func drop(_ old: [TaskQueue]) -> [any ServiceCall] {
-        let calls = polls.removeAll(from: old)
+        let calls = polls.removeAll(from: old) + notices.removeAll(from: old)
         for queue in old {
             queue.timer?.cancel()
             for entry in queue.entries { remove(entry.task) }
@@ -203,6 +216,7 @@ package final class TaskDispatcher {
         let queue = TaskQueue(key, isUnread: !knowsAllQueues)
         if let other = versions(of: key).first { queue.rates = other.rates }
         queue.settings = engine.settings(of: key)
+        queue.range = engine.namespaces[number: key.namespace]?.range ?? .whole
         queues[key] = queue
         return queue
     }
@@ -242,7 +256,7 @@ package final class TaskDispatcher {
 
     func poll(_ poller: Poller, ratePerSecond: Double? = nil) {
         guard !poller.call.isCancelled else { return }
-        if engine.mayHaveMoved(poller.key.namespace) { return poller.end().failAsMoved() }
+        if isMisplaced(poller) { return poller.end().failAsMoved() }
         let copy = PollCopy(poller.call)
         if let token = recentTasks.take(copy) {
             return reclaim(token, for: poller) { [weak weakTarget] in
@@ -250,6 +264,9 @@ package final class TaskDispatcher {
             }
         }
         guard isLeading, !recentTasks.isOutdated(copy) else { return poller.end().sendToLeader() }
+        if poller.isVisit, let visit = poller.call.visit, visit.isWatch {
+            return notices.watch(poller, visit, ratePerSecond: ratePerSecond)
+        }
         guard let queue = polls.add(poller, onCancel: { [weak weakTarget] in weakTarget?.object.pollerLeft(poller) })
         else { return }
         if poller.key.kind == .activity { queue.rates.whole.set(ratePerSecond, now: now) }
@@ -258,7 +275,7 @@ package final class TaskDispatcher {
 
     /// When the last poll of a sticky queue is cancelled, other workers get its tasks at once.
     private func pollerLeft(_ poller: Poller) {
-        guard polls.remove(poller), poller.isSticky, queues[poller.key]?.pollers.isEmpty == true else { return }
+        guard polls.remove(poller), poller.isSticky, queues[poller.key]?.hasWorkers == false else { return }
         abandon(poller.key)
     }
 
@@ -267,7 +284,7 @@ package final class TaskDispatcher {
         guard let queue = existingQueue(key), queue.isEmpty, !queue.holdsTasksBack, queue.skipCongestedPollers() else {
             return nil
         }
-        if queue.pollers.isEmpty { queue.lackedPollAt = now }
+        if !queue.hasWorkers { queue.lackedPollAt = now }
         return polls.reserve(in: queue, for: .offer)
     }
 
@@ -278,7 +295,7 @@ package final class TaskDispatcher {
     /// The poll has not got the task for which it was reserved. It waits again, or is answered.
     func returnToQueue(_ poller: Poller) {
         guard !poller.call.isCancelled else { return }
-        if engine.mayHaveMoved(poller.key.namespace) { return poller.end().failAsMoved() }
+        if isMisplaced(poller) { return poller.end().failAsMoved() }
         guard isLeading else { return poller.end().sendToLeader() }
         // An entry of a former leader may have handed it a task while it was reserved.
         guard let token = recentTasks.take(PollCopy(poller.call)) else { return release(poller) }
@@ -314,6 +331,7 @@ package final class TaskDispatcher {
         for case .waiting(let poller) in offered.values where poller.key.namespace == keys.first?.namespace {
             reserved.append(poller)
         }
+        notices.end(of: workerKey, in: keys.flatMap(versions))
         polls.end(of: workerKey, identity: identity, in: keys.flatMap(versions), reserved: reserved)
     }
 
@@ -346,7 +364,7 @@ package final class TaskDispatcher {
         // The store has the tasks of a queue that nobody polls. They stay in memory as long as there are few such queues.
         let isCrowded = queues.count > node.limits.node.queuedTaskCountMax / 8
         let unused = queues.values.filter { queue in
-            queue.pollers.isEmpty && (queue.polledAt == 0 || now > queue.polledAt + Self.pollerMemory)
+            !queue.hasWorkers && (queue.polledAt == 0 || now > queue.polledAt + Self.pollerMemory)
                 && (queue.key.kind == .admission ? queue.isEmpty : isCrowded || queue.taskCount == 0)
                 && queue.promised.isEmpty
         }
@@ -356,16 +374,4 @@ package final class TaskDispatcher {
 
     /// For so long a queue shows a worker that has polled it.
     package static let pollerMemory = Nanoseconds.seconds(300)
-
-    /// Proposes a command until it is applied or another node leads. Applied a second time it does nothing.
-    func proposeUntilApplied(_ command: ExecutionCommand) {
-        group.propose(command) { [weak weakTarget] result in
-            // A frozen run takes it if the split is aborted.
-            if case .success(let outcome) = result, outcome != .refused(.moved) { return }
-            guard let node = weakTarget?.object.node, node.phase == .running else { return }
-            _ = node.clock.schedule(after: .milliseconds(200)) { [weak weakTarget] in
-                weakTarget?.object.proposeUntilApplied(command)
-            }
-        }
-    }
 }

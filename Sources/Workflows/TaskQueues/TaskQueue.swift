@@ -129,6 +129,10 @@ package final class TaskQueue {
     /// Tasks of a limited queue whose hand-outs are proposed, by their fairness keys.
     var promised: [UTF8Key: Int] = [:]
     package private(set) var pollers: Deque<Poller> = []
+    /// The workers of a spread namespace, whose polls wait in lobbies.
+    var watches: QueueWatches?
+    /// Of its shard. A split that narrows it drops the queue.
+    var range = HashRange.whole { didSet { rates.whole.fraction = range.fraction } }
     /// When a worker last polled, and which ones do.
     package var polledAt: Nanoseconds = 0
     private(set) var identities: [UTF8Key: (time: Nanoseconds, capabilities: [UInt8])] = [:]
@@ -236,11 +240,19 @@ package final class TaskQueue {
 
     // MARK: - Pollers
 
+    /// A poll or a watch waits for its tasks.
+    package var hasWorkers: Bool { !pollers.isEmpty || watches?.byLobby.isEmpty == false }
+
     func add(_ poller: Poller, now: Nanoseconds) {
+        list(poller, now: now)
+        pollers.append(poller)
+    }
+
+    /// Notes that the worker polls this queue.
+    func list(_ poller: Poller, now: Nanoseconds) {
         // Under load, one worker sends many polls in a turn.
         let isListed =
             polledAt == now && lastIdentity?.isExactly(poller.identity) == true && poller.capabilities.isEmpty
-        pollers.append(poller)
         (polledAt, isSticky) = (now, poller.isSticky)
         if isSticky { stickyVersion = poller.version }
         guard !isListed else { return }
@@ -250,7 +262,7 @@ package final class TaskQueue {
     }
 
     package func isPolled(within span: Nanoseconds, now: @autoclosure () -> Nanoseconds) -> Bool {
-        polledAt > 0 && (!pollers.isEmpty || now() < polledAt + span)
+        polledAt > 0 && (hasWorkers || now() < polledAt + span)
     }
 
     /// A poll whose reservation has brought no task keeps its turn.

@@ -36,7 +36,8 @@ extension TemporalService {
             let request = try? Temporal.RespondWorkflowTaskFailedRequest(decoding: passed.request)
             return ShardKey(task: request?.taskToken ?? [], in: passed.namespaceName)
         }
-        router.serve(dispatcher.returnTask)
+        dispatcher.returns.router = router
+        router.serve(dispatcher.returns.returnTask)
         registerPolls(on: router)
         router.rewriteTexts = { PublicCall.checks[$0]?.replacingNUL(in: $1) }
         for call in PublicCall.all {
@@ -70,15 +71,20 @@ extension TemporalService {
 
     private func registerPolls(on router: Router) {
         screenPolls(serve(Self.pollWorkflowTaskQueue, on: router)).abandon = {
-            dispatcher.requeueTask(ofLateAnswer: try? Temporal.PollWorkflowTaskQueueResponse(decoding: $0).taskToken)
+            dispatcher.returns.giveBack(encoded: try? Temporal.PollWorkflowTaskQueueResponse(decoding: $0).taskToken)
         }
         screenPolls(serve(Self.pollActivityTaskQueue, on: router)).abandon = {
-            dispatcher.requeueTask(ofLateAnswer: try? Temporal.PollActivityTaskQueueResponse(decoding: $0).taskToken)
+            dispatcher.returns.giveBack(encoded: try? Temporal.PollActivityTaskQueueResponse(decoding: $0).taskToken)
         }
         serve(Self.shutdownWorker, on: router).screen = { _, request in
             dispatcher.endedWorkers.add(request.workerInstanceKey, in: request.namespaceName, now: node.clock.now)
             return true
         }
+        let lobbies = Lobbies(on: node, router)
+        workflows.add(lobbies)
+        router.route(of: Temporal.PollWorkflowTaskQueueRequest.self)?.whenSpread = lobbies.poll
+        router.route(of: Temporal.PollActivityTaskQueueRequest.self)?.whenSpread = lobbies.poll
+        router.route(of: Temporal.ShutdownWorkerRequest.self)?.whenSpread = lobbies.shutDown
     }
 }
 

@@ -23,7 +23,9 @@ extension Temporal.RespondNexusTaskFailedRequest: TaskReport {}
 
 extension ShardKey {
     init(task bytes: [UInt8], in namespace: String) {
-        if let token = try? TaskToken(decoding: bytes) {
+        if let eviction = EvictionToken(bytes) {
+            self = .hash(eviction.workflowHash)
+        } else if let token = try? TaskToken(decoding: bytes) {
             // The token of a query has no run, and those of release 0.2.0 have no hash.
             self = token.run == 0 ? .hash(token.check) : token.workflowHash == 0 ? .unknown : .hash(token.workflowHash)
         } else {

@@ -36,6 +36,8 @@ typedef struct Raftoral__ProbeGroupResponse Raftoral__ProbeGroupResponse;
 typedef struct Raftoral__FailRefusedTaskRequest Raftoral__FailRefusedTaskRequest;
 typedef struct Raftoral__PollVisit Raftoral__PollVisit;
 typedef struct Raftoral__TaskNotice Raftoral__TaskNotice;
+typedef struct Raftoral__DescribeVersionQueuesRequest Raftoral__DescribeVersionQueuesRequest;
+typedef struct Raftoral__DescribeVersionQueuesResponse Raftoral__DescribeVersionQueuesResponse;
 typedef struct Raftoral__ReturnTaskRequest Raftoral__ReturnTaskRequest;
 typedef struct Raftoral__FindTaskRequest Raftoral__FindTaskRequest;
 typedef struct Raftoral__FindTaskResponse Raftoral__FindTaskResponse;
@@ -719,6 +721,35 @@ struct  Raftoral__TaskNotice
 #define RAFTORAL__TASK_NOTICE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__task_notice__descriptor) \
     , 0, 0, 0, 0 }
+
+
+struct  Raftoral__DescribeVersionQueuesRequest
+{
+  ProtobufCMessage base;
+  uint32_t namespace_number;
+  char *version;
+  /*
+   * the engine's VersionQueue
+   */
+  size_t n_queues;
+  ProtobufCBinaryData *queues;
+};
+#define RAFTORAL__DESCRIBE_VERSION_QUEUES_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_version_queues_request__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, 0,NULL }
+
+
+struct  Raftoral__DescribeVersionQueuesResponse
+{
+  ProtobufCMessage base;
+  /*
+   * Temporal's DescribeWorkerDeploymentVersionResponse
+   */
+  ProtobufCBinaryData queues;
+};
+#define RAFTORAL__DESCRIBE_VERSION_QUEUES_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_version_queues_response__descriptor) \
+    , {0,NULL} }
 
 
 struct  Raftoral__ReturnTaskRequest
@@ -3699,6 +3730,44 @@ Raftoral__TaskNotice *
 void   raftoral__task_notice__free_unpacked
                      (Raftoral__TaskNotice *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__DescribeVersionQueuesRequest methods */
+void   raftoral__describe_version_queues_request__init
+                     (Raftoral__DescribeVersionQueuesRequest         *message);
+size_t raftoral__describe_version_queues_request__get_packed_size
+                     (const Raftoral__DescribeVersionQueuesRequest   *message);
+size_t raftoral__describe_version_queues_request__pack
+                     (const Raftoral__DescribeVersionQueuesRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__describe_version_queues_request__pack_to_buffer
+                     (const Raftoral__DescribeVersionQueuesRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__DescribeVersionQueuesRequest *
+       raftoral__describe_version_queues_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__describe_version_queues_request__free_unpacked
+                     (Raftoral__DescribeVersionQueuesRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__DescribeVersionQueuesResponse methods */
+void   raftoral__describe_version_queues_response__init
+                     (Raftoral__DescribeVersionQueuesResponse         *message);
+size_t raftoral__describe_version_queues_response__get_packed_size
+                     (const Raftoral__DescribeVersionQueuesResponse   *message);
+size_t raftoral__describe_version_queues_response__pack
+                     (const Raftoral__DescribeVersionQueuesResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__describe_version_queues_response__pack_to_buffer
+                     (const Raftoral__DescribeVersionQueuesResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__DescribeVersionQueuesResponse *
+       raftoral__describe_version_queues_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__describe_version_queues_response__free_unpacked
+                     (Raftoral__DescribeVersionQueuesResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__ReturnTaskRequest methods */
 void   raftoral__return_task_request__init
                      (Raftoral__ReturnTaskRequest         *message);
@@ -5967,6 +6036,12 @@ typedef void (*Raftoral__PollVisit_Closure)
 typedef void (*Raftoral__TaskNotice_Closure)
                  (const Raftoral__TaskNotice *message,
                   void *closure_data);
+typedef void (*Raftoral__DescribeVersionQueuesRequest_Closure)
+                 (const Raftoral__DescribeVersionQueuesRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__DescribeVersionQueuesResponse_Closure)
+                 (const Raftoral__DescribeVersionQueuesResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__ReturnTaskRequest_Closure)
                  (const Raftoral__ReturnTaskRequest *message,
                   void *closure_data);
@@ -6381,6 +6456,10 @@ struct Raftoral__RaftService_Service
                     const Raftoral__FindTaskRequest *input,
                     Raftoral__FindTaskResponse_Closure closure,
                     void *closure_data);
+  void (*describe_version_queues)(Raftoral__RaftService_Service *service,
+                                  const Raftoral__DescribeVersionQueuesRequest *input,
+                                  Raftoral__DescribeVersionQueuesResponse_Closure closure,
+                                  void *closure_data);
   void (*return_task)(Raftoral__RaftService_Service *service,
                       const Raftoral__ReturnTaskRequest *input,
                       Raftoral__MessageResponse_Closure closure,
@@ -6432,6 +6511,7 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
       function_prefix__ ## forward,\
       function_prefix__ ## probe_group,\
       function_prefix__ ## find_task,\
+      function_prefix__ ## describe_version_queues,\
       function_prefix__ ## return_task,\
       function_prefix__ ## fail_refused_task,\
       function_prefix__ ## run_nexus_task,\
@@ -6484,6 +6564,10 @@ void raftoral__raft_service__find_task(ProtobufCService *service,
                                        const Raftoral__FindTaskRequest *input,
                                        Raftoral__FindTaskResponse_Closure closure,
                                        void *closure_data);
+void raftoral__raft_service__describe_version_queues(ProtobufCService *service,
+                                                     const Raftoral__DescribeVersionQueuesRequest *input,
+                                                     Raftoral__DescribeVersionQueuesResponse_Closure closure,
+                                                     void *closure_data);
 void raftoral__raft_service__return_task(ProtobufCService *service,
                                          const Raftoral__ReturnTaskRequest *input,
                                          Raftoral__MessageResponse_Closure closure,
@@ -6883,6 +6967,8 @@ extern const ProtobufCMessageDescriptor raftoral__probe_group_response__descript
 extern const ProtobufCMessageDescriptor raftoral__fail_refused_task_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__poll_visit__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__task_notice__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__describe_version_queues_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__describe_version_queues_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__return_task_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__find_task_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__find_task_response__descriptor;

@@ -1,0 +1,47 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralRouter
+import RaftoralTransport
+
+/// A poll or a watch on its way from a lobby to one shard and back.
+final class VisitCall: ServiceCall {
+    enum Outcome {
+        case answer([UInt8])
+        case failure(GRPCStatus, StatusDetails?)
+    }
+
+    let visit: PollVisit?
+    let deadline: Nanoseconds?
+    var callID = ""
+    var copy: UInt32 = 0
+    var onCancel: (() -> Void)?
+    /// The worker's call. A watch has none.
+    private let poll: (any ServiceCall)?
+    private var completion: ((VisitCall, Outcome) -> Void)?
+    private var isWithdrawn = false
+
+    init(
+        _ visit: PollVisit, of poll: (any ServiceCall)?, deadline: Nanoseconds?,
+        completion: @escaping (VisitCall, Outcome) -> Void
+    ) {
+        (self.visit, self.poll, self.deadline, self.completion) = (visit, poll, deadline, completion)
+    }
+
+    var trace: TraceContext? { poll?.trace }
+    var isCancelled: Bool { isWithdrawn || poll?.isCancelled == true }
+
+    func cancel() {
+        guard completion.take() != nil else { return }
+        isWithdrawn = true
+        onCancel.take()?()
+    }
+
+    func respond(_ bytes: [UInt8]) { end(with: .answer(bytes)) }
+    func fail(_ status: GRPCStatus) { fail(status, details: nil) }
+    func fail(_ status: GRPCStatus, details: StatusDetails?) { end(with: .failure(status, details)) }
+
+    private func end(with outcome: Outcome) {
+        onCancel = nil
+        completion.take()?(self, outcome)
+    }
+}

@@ -1,0 +1,62 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralRouter
+
+/// Gives back tasks that were handed out and have not reached a worker, also after a split has taken their run to another group.
+/// A second return of a token does nothing.
+final class TaskReturns {
+    weak var router: Router?
+    private let group: any Group
+    private let machine: EngineMachine
+
+    init(_ group: any Group, _ machine: EngineMachine) { (self.group, self.machine) = (group, machine) }
+
+    func giveBack(workflowTask token: TaskToken) { propose(.returnWorkflowTask(token: token), token) }
+    func giveBack(activity token: TaskToken) { propose(.returnActivity(token: token), token) }
+
+    /// A token does not say which kind of task it has, so one of the two commands does nothing.
+    func giveBack(_ token: TaskToken) {
+        giveBack(workflowTask: token)
+        giveBack(activity: token)
+    }
+
+    /// For the answer to a forwarded poll that has come after its worker has gone.
+    func giveBack(encoded bytes: [UInt8]?) {
+        // Queries have tokens of another kind, without a run.
+        guard let bytes, !bytes.isEmpty, let token = try? TaskToken(decoding: bytes), token.run > 0 else { return }
+        giveBack(token)
+    }
+
+    func returnTask(_ call: any ServiceCall, _ request: ReturnTaskRequest) {
+        giveBack(encoded: request.taskToken)
+        call.respond(MessageResponse(success: true))
+    }
+
+    /// Returns false unless another shard has the task's run. If that one is down, the task times out.
+    func passOn(_ token: TaskToken, in namespace: Namespace.Number) -> Bool {
+        guard token.workflowHash != 0, machine.engine.namespaces[number: namespace]?.owns(token.workflowHash) == false
+        else { return false }
+        let target = GroupTarget.shardOfNumber(namespace, hash: token.workflowHash)
+        let timeout = Nanoseconds.milliseconds(group.node.limits.node.proposalTimeoutMilliseconds)
+        router?.call(ReturnTaskRequest(taskToken: token.encoded()), at: target, timeout: timeout) { _ in }
+        return true
+    }
+
+    /// Proposes the command until it is applied.
+    private func propose(_ command: ExecutionCommand, _ token: TaskToken, in namespace: Namespace.Number? = nil) {
+        group.propose(command) { [weak self] result in
+            guard let self else { return }
+            let namespace = namespace ?? machine.engine.cache[token.run]?.state.namespace
+            if let namespace, passOn(token, in: namespace) { return }
+            // A frozen run takes it after the split.
+            if case .success(let outcome) = result, outcome != .refused(.moved) { return }
+            guard group.node.phase == .running else { return }
+            _ = group.node.clock.schedule(after: .milliseconds(200)) { [weak self] in
+                self?.propose(command, token, in: namespace)
+            }
+        }
+    }
+}

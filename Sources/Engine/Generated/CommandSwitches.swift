@@ -857,8 +857,8 @@ extension ExecutionCommand {
     @inlinable package static func deleteSchedule(scheduleID: String = "") -> Self {
         .deleteSchedule(.init(scheduleID: scheduleID))
     }
-    @inlinable package static func advanceSchedule(scheduleID: String = "", workflowID: String = "", runID: String = "", functionVersion: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, isRemote: Bool = false) -> Self {
-        .advanceSchedule(.init(scheduleID: scheduleID, workflowID: workflowID, runID: runID, functionVersion: functionVersion, owner: owner, ownerIncarnation: ownerIncarnation, isRemote: isRemote))
+    @inlinable package static func advanceSchedule(scheduleID: String = "", workflowID: String = "", runID: String = "", functionVersion: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0) -> Self {
+        .advanceSchedule(.init(scheduleID: scheduleID, workflowID: workflowID, runID: runID, functionVersion: functionVersion, owner: owner, ownerIncarnation: ownerIncarnation))
     }
     @inlinable package static func timeZone(rules: TimeZoneRules) -> Self {
         .timeZone(.init(rules: rules))

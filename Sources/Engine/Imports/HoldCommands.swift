@@ -118,6 +118,7 @@ extension ExecutionCommand.ReleaseRun: TransferCommand {
         // A run that has begun cannot wait, so it counts even beyond the limit.
         _ = run.slot.countForLimit(engine.rules)
         engine.scheduler?.didResume(run, at: milliseconds)
+        run.reportToRemoteSchedule()
     }
 }
 

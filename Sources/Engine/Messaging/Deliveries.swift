@@ -94,7 +94,7 @@ package struct Deliveries {
         case .completion(let completion): deliver(completion, from: sender, &change)
         case .loan(let loan): deliver(loan, from: sender, &change)
         case .adoption(let adoption): engine.resets.deliver(adoption, from: sender, &change)
-        case nil: return
+        case .scheduleOrder, .scheduleReport, nil: return
         }
     }
 

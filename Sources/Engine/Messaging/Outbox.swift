@@ -131,6 +131,7 @@ package struct OutboxPart: RunPart {
         case .signal(let signal): names(signal.execution)
         case .cancel(let cancel): names(cancel.execution)
         case .childEnd(let end): [.index(end.run)]
+        case .scheduleOrder, .scheduleReport: []
         case .parentClosed(let closed): names(closed.child)
         case .loan(let loan):
             names(.init(workflowID: loan.workflowID))
@@ -191,6 +192,8 @@ extension OutgoingMessage {
         case .startChild(let child): child.input.count + child.header.count
         case .signal(let signal): signal.input.count + signal.header.count
         case .childEnd(let end): end.event.attributes?.payloadByteCount ?? 0
+        case .scheduleOrder(let order): order.command.count
+        case .scheduleReport(let report): report.outcome.map { $0.result.count + $0.failure.count } ?? 0
         case .completion(let completion): completion.outcome?.content.count ?? 0
         case .cancel, .parentClosed, .loan, .adoption, nil: 0
         }

@@ -20,6 +20,8 @@ extension OutboxPart {
         case .childEnd(let end):
             run.children.isLoss(end) ? nil : run.state.parent.map { .workflow($0.execution.workflowID) }
         case .parentClosed(let closed): .workflow(closed.child.workflowID)
+        case .scheduleOrder(let order): .workflow(order.workflowID)
+        case .scheduleReport: .hash(0)
         case .adoption(let adoption): .workflow(adoption.child.execution.workflowID)
         case .loan: nil
         case .completion: nil
@@ -52,6 +54,11 @@ extension Deliveries {
         case .cancel(let cancel): return deliver(cancel, from: remote.sender, &change)
         case .childEnd(let end): return deliver(end, remote, &change)
         case .parentClosed(let closed): deliver(closed, from: remote.sender, &change)
+        case .scheduleOrder(let order):
+            return obey(order, owner: remote.message.function, &change).map { MessageAnswer(outcome: .done, order: $0) }
+        case .scheduleReport(let report):
+            engine.scheduler?.didHear(report, in: engine.scope.number, at: change.now)
+            engine.changedIndex = change.index
         case .adoption(let adoption): return engine.resets.act(on: adoption, by: remote.sender.run, &change)
         case .loan: break
         case .completion, nil: break

@@ -14,8 +14,13 @@ extension OutboxPart {
         next.outbox = next.outbox.map { remove(initiatedBy: $0.initiatedEventID) ?? $0 }
     }
 
-    func dropReportToParent() {
-        run.state.outbox.removeAll { if case .childEnd = $0.content { true } else { false } }
+    func dropReportsOfEnd() {
+        run.state.outbox.removeAll {
+            switch $0.content {
+            case .childEnd, .scheduleReport: true
+            default: false
+            }
+        }
         measure()
     }
 }

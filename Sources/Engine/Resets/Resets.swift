@@ -78,6 +78,7 @@ struct Resets {
             reapplyEvents(of: chain, from: finishID, to: run, reset, change)
             if run.isSwiftWorkflow { run.swift.cancelWaitTimers(change) }
             for (event, links) in optionEvents { run.append(event, change, links: links) }
+            run.reportToRemoteSchedule()
             run.updates.inherit(admitted, engine.rules)
             adopt(children, for: run, &change)
             run.workflowTask.schedule(&change)
@@ -276,7 +277,7 @@ package struct ResetPart: RunPart {
         if run === base { run.children.abandonAll() }
         guard run.state.firstRunID == base.state.firstRunID else { return run.terminate(because: reason, &change) }
         run.callbacks.withoutTriggering { run.terminate(because: reason, &change) }
-        run.outbox.dropReportToParent()
+        run.outbox.dropReportsOfEnd()
     }
 
     fileprivate func failTask(at point: ResetPoint, of base: Execution, _ reason: String, _ change: borrowing Change) {

@@ -13,6 +13,8 @@ package protocol Scheduler: AnyObject {
     func didEnd(_ run: Execution, at milliseconds: Int64)
     /// A reset has made the run, or an import has released it.
     func didResume(_ run: Execution, at milliseconds: Int64)
+    /// One of the two has happened in another shard.
+    func didHear(_ report: ScheduleReport, in namespace: Namespace.Number, at milliseconds: Int64)
     func didDelete(_ namespace: Namespace)
 }
 

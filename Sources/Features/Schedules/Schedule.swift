@@ -21,6 +21,7 @@ struct Schedule: Equatable, Sendable {
         (try? ScheduleDefinition(stored: storedDefinition)) ?? .init(spec: .init(), action: .init())
     }
 
+    /// An order in flight is left out. It is no larger than the definition and the outcome.
     var byteCount: Int {
         let runs = progress.recent.reduce(0) { $0 + 250 + ($1.startWorkflowResult?.workflowID.utf8.count ?? 0) }
         let lists =
@@ -74,7 +75,7 @@ struct Schedule: Equatable, Sendable {
         return start
     }
 
-    func identity(in namespace: String) -> String { "temporal-scheduler-\(namespace)-\(id)" }
+    func identity(in namespace: String) -> String { ScheduleOrder.identity(of: id, in: namespace) }
 
     /// - Parameter now: in milliseconds.
     func futureTimes(_ spec: Temporal.ScheduleSpec, _ zones: TimeZones, _ rules: Rules, at now: Int64, count: Int)
@@ -108,21 +109,11 @@ extension Temporal.NewWorkflowExecutionInfo {
 }
 
 extension Temporal.StartWorkflowExecutionRequest {
-    private static let scheduleAttribute = "TemporalScheduledById"
-
     mutating func addAttributes(scheduleID: String, nominalSeconds: Int64) {
         var attributes = searchAttributes ?? .init()
         attributes.indexedFields[Self.scheduleAttribute] = .init(text: scheduleID, type: "Keyword")
         attributes.indexedFields["TemporalScheduledStartTime"] = .init(
             text: CivilDate.text(seconds: nominalSeconds), type: "Datetime")
         searchAttributes = attributes
-    }
-
-    /// Of the schedule that says it has started the run.
-    var scheduleID: String? {
-        guard let payload = searchAttributes?.indexedFields[Self.scheduleAttribute],
-            case .text(let text)? = SearchAttributeValue(payload.data)?.scalars.first
-        else { return nil }
-        return SearchAttributeValue.unescaped(text)
     }
 }

@@ -17,6 +17,8 @@ struct ScheduleCalls {
     /// Times in an answer of `ListScheduleMatchingTimes`.
     private static let matchingTimeCountMax = 1_000
     private static let futureCount = 10
+    /// How long the answer to a trigger or a pause waits for another group to start the schedule's workflow.
+    private static let triggerWaitMillisecondsMax: UInt64 = 2_000
 
     func register(on router: Router) {
         router.serve(createSchedule)
@@ -89,13 +91,23 @@ struct ScheduleCalls {
     }
 
     /// A trigger takes a second entry if it ends another run first, or finds its workflow id taken.
-    private func advance(_ id: String, in name: String, entryCount: Int, _ answer: @escaping () -> Void) {
+    private func advance(
+        _ id: String, in name: String, entryCount: Int, waitedMilliseconds: UInt64 = 0, _ answer: @escaping () -> Void
+    ) {
         let engine = workflows.engine
-        guard entryCount > 0, let namespace = engine.namespaces[name],
-            let schedule = engine[Schedules.self]?[id, in: namespace.number], schedule.progress.operation != nil
+        guard let namespace = engine.namespaces[name], let schedule = engine[Schedules.self]?[id, in: namespace.number]
         else { return answer() }
+        if schedule.progress.awaitsOtherShard(in: namespace), waitedMilliseconds < Self.triggerWaitMillisecondsMax {
+            let pause: UInt64 = 2 + waitedMilliseconds / 4
+            _ = workflows.node.clock.schedule(after: .milliseconds(pause)) {
+                advance(id, in: name, entryCount: entryCount, waitedMilliseconds: waitedMilliseconds + pause, answer)
+            }
+            return
+        }
+        guard entryCount > 0, schedule.progress.operation != nil else { return answer() }
         workflows.advance(schedule, at: engine.newestMilliseconds) { isDone in
-            advance(id, in: name, entryCount: isDone ? entryCount - 1 : 0, answer)
+            advance(
+                id, in: name, entryCount: isDone ? entryCount - 1 : 0, waitedMilliseconds: waitedMilliseconds, answer)
         }
     }
 
@@ -176,7 +188,7 @@ struct ScheduleCalls {
             let info = Temporal.ScheduleInfo(
                 actionCount: progress.actionCount, missedCatchupWindow: progress.missedCount,
                 overlapSkipped: progress.skippedCount, bufferDropped: progress.droppedCount,
-                bufferSize: Int64(progress.buffer.count),
+                bufferSize: Int64(progress.waitingCount),
                 runningWorkflows: progress.running.map { [.init(workflowID: $0.workflowID, runID: $0.firstRunID)] }
                     ?? [],
                 recentActions: progress.recent,

@@ -32,7 +32,7 @@ extension ScheduleProgress {
     var isSpent: Bool { state.limitedActions && state.remainingActions <= 0 }
 
     /// Each time that has come, and each trigger, is in exactly one of these counts.
-    var accountedCount: Int64 { actionCount + skippedCount + missedCount + droppedCount + Int64(buffer.count) }
+    var accountedCount: Int64 { actionCount + skippedCount + missedCount + droppedCount + Int64(waitingCount) }
 
     /// It waits for the end of the pause.
     private func isHeld(_ action: BufferedAction) -> Bool { state.paused && (!action.isManual || action.isRestored) }
@@ -41,6 +41,7 @@ extension ScheduleProgress {
         func first(_ overlap: Temporal.ScheduleOverlapPolicy) -> Int? {
             buffer.firstIndex { $0.overlap == overlap && !isHeld($0) }
         }
+        guard order == nil else { return nil }
         if let place = first(.allowAll) { return .start(place) }
         guard let running else { return buffer.firstIndex { !isHeld($0) }.map(Operation.start) }
         if first(.terminateOther) != nil { return .terminate(running) }
@@ -84,8 +85,13 @@ extension ScheduleProgress {
             for place in backfills.indices { backfills[place].isRestored = false }
         }
         let soonest = max(1, now + (rests ? Self.restMilliseconds : 0))
+        if running == nil { remote?.missingMilliseconds = 0 }
         if operation != nil || nextBackfill != nil {
             dueMilliseconds = soonest
+        } else if order != nil {
+            dueMilliseconds = nextCollectionMilliseconds.map { max($0, soonest) } ?? 0
+        } else if let check = nextCheckMilliseconds {
+            dueMilliseconds = max(min(check, nextCollectionMilliseconds ?? .max), soonest)
         } else {
             dueMilliseconds = isActive && nextMilliseconds > 0 ? max(nextMilliseconds, soonest) : 0
         }
@@ -176,8 +182,10 @@ extension ScheduleProgress {
 
     /// Applies the overlap policy. An action that is about to start counts as running.
     mutating func admit(_ action: BufferedAction, capacity: Int) {
+        let isStarting = order?.action.map { $0.overlap != .allowAll } ?? false
         let aheadCount =
-            (running == nil ? 0 : 1) + buffer.count { $0.overlap != .allowAll && (!isHeld($0) || isHeld(action)) }
+            (running != nil || isStarting ? 1 : 0)
+            + buffer.count { $0.overlap != .allowAll && (!isHeld($0) || isHeld(action)) }
         switch action.overlap {
         // It leaves with the next entry.
         case .allowAll where !action.isManual: return buffer.append(action)
@@ -202,7 +210,8 @@ extension ScheduleProgress {
     mutating func didStart(_ action: BufferedAction, as run: Temporal.WorkflowExecution, at now: Int64) {
         actionCount += 1
         unblock()
-        if !action.isManual, state.limitedActions { state.remainingActions -= 1 }
+        // An update may have taken the last action away while this one was in flight.
+        if !action.isManual, state.limitedActions, !isSpent { state.remainingActions -= 1 }
         if action.overlap != .allowAll { running = ScheduledRun(workflowID: run.workflowID, firstRunID: run.runID) }
         if recent.count >= Self.recentCount { recent.removeFirst() }
         recent.append(
@@ -215,6 +224,10 @@ extension ScheduleProgress {
     var watchedRunIDs: [String] {
         let listed = recent.filter { $0.startWorkflowStatus == .running }.compactMap { $0.startWorkflowResult?.runID }
         return running.map { listed + [$0.firstRunID] } ?? listed
+    }
+
+    func hasStartedRecently(_ firstRunID: String) -> Bool {
+        recent.contains { $0.startWorkflowResult?.runID == firstRunID }
     }
 
     mutating func note(_ status: Temporal.WorkflowExecutionStatus, ofChain firstRunID: String) {

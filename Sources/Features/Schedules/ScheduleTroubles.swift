@@ -63,7 +63,8 @@ extension Schedule {
             return nil
         }
         let obstacle = progress.operation == nil ? "its workflow id is taken" : "a quota or a limit refuses new runs"
-        let reason = progress.running.map { "workflow \($0.workflowID) has not ended" } ?? obstacle
+        let silence = progress.order.map { "the group of workflow \($0.content.workflowID) has not answered" }
+        let reason = progress.running.map { "workflow \($0.workflowID) has not ended" } ?? silence ?? obstacle
         return ScheduleTrouble(
             namespace: namespace, scheduleID: id, cause: cause, sinceMilliseconds: progress.blockedMilliseconds,
             detail: "its last \(progress.blockedCount) times have started nothing, because \(reason)",

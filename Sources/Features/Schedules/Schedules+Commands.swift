@@ -133,8 +133,11 @@ extension Schedules: Scheduler {
     ) throws(ExecutionRejection) {
         var schedule = try find(advance.scheduleID, entry)
         let (definition, now, namespace) = (schedule.definition, entry.milliseconds, entry.namespace.name)
+        let isLocal = entry.namespace.owns(id: advance.workflowID)
         // A recovery may have lost the run.
-        if let run = schedule.progress.running, run.workflowID.isExactly(advance.workflowID), !engine.isRunning(run) {
+        if isLocal, let run = schedule.progress.running, run.workflowID.isExactly(advance.workflowID),
+            !engine.isRunning(run)
+        {
             schedule.progress.running = nil
         }
         var times = schedule.times(definition.spec, engine.zones, rules)
@@ -145,16 +148,27 @@ extension Schedules: Scheduler {
             Temporal.WorkflowExecution(workflowID: advance.workflowID), schedule.identity(in: namespace)
         )
         switch isNamed ? schedule.progress.operation : nil {
-        case .some where engine.isUnavailable(advance.workflowID): rests = true
+        case .some where isLocal && engine.isUnavailable(advance.workflowID): rests = true
+        case .start(let place) where !isLocal:
+            // The run id of a repeated entry is taken.
+            if schedule.progress.hasStartedRecently(advance.runID) { break }
+            let action = schedule.progress.buffer.remove(at: place)
+            let start = schedule.start(action, definition, by: advance, in: namespace)
+            schedule.progress.send(
+                .start(start), to: .init(workflowID: advance.workflowID, firstRunID: advance.runID), for: action, entry)
         case .start(let place):
             let start = schedule.start(schedule.progress.buffer[place], definition, by: advance, in: namespace)
             let result = perform(.start(start))
             // A repeated entry finds its own run, which must not count for another action with the same workflow id.
             if rules.accountsForTimes, case .started(let run, _, _, _) = result, run != entry.index { break }
-            let room =
-                engine.workflowIDByteCountMax(isSwiftWorkflow: start.function != nil) - advance.workflowID.utf8.count
-            if case .refused(.alreadyStarted) = result, schedule.progress.renameTrigger(at: place, room: room) { break }
-            rests = !schedule.progress.take(result, ofActionAt: place, execution, at: now, rules)
+            var run = execution
+            if case .started(_, let runID, _, _) = result { run.runID = runID }
+            let room = engine.workflowIDByteCountMax(isSwiftWorkflow: start.function != nil)
+            let count = schedule.progress.buffer.count
+            let isTaken = schedule.progress.take(
+                .init(toStart: result), ofActionAt: place, run, idByteCountMax: room, at: now, rules)
+            // A renamed trigger stays in the buffer.
+            rests = !isTaken || rests && schedule.progress.buffer.count == count
         case .cancel where entry.namespace.isFull, .terminate where entry.namespace.isFull:
             // The quota would refuse the run for which this one has to end.
             rests = true
@@ -170,6 +184,10 @@ extension Schedules: Scheduler {
             ending = .terminate(request: request)
         case nil: break
         }
+        if !isLocal, let run = schedule.progress.running, let command = ending.take() {
+            schedule.progress.send(command, to: run, entry)
+        }
+        schedule.progress.checkRemoteRun(entry)
         if isOverfull { schedule.progress.recent = schedule.progress.recent.suffix(1) }
         schedule.progress.settle(at: now, rules, rests: rests)
         save(schedule, takenCount: times.takenCount)
@@ -178,19 +196,21 @@ extension Schedules: Scheduler {
     }
 
     package func didEnd(_ run: Execution, at milliseconds: Int64) {
-        guard var schedule = watcher(of: run) else { return }
-        let status = run.state.status
-        schedule.progress.note(status, ofChain: run.state.firstRunID)
-        guard schedule.progress.running?.firstRunID == run.state.firstRunID else { return save(schedule) }
+        if let schedule = watcher(of: run) { didEnd(ScheduleReport(of: run), of: schedule, at: milliseconds) }
+    }
+
+    func didEnd(_ report: ScheduleReport, of watcher: Schedule, at milliseconds: Int64) {
+        var schedule = watcher
+        let status = report.status
+        schedule.progress.note(status, ofChain: report.firstRunID)
+        guard schedule.progress.running?.firstRunID == report.firstRunID else { return save(schedule) }
         schedule.progress.running = nil
+        schedule.progress.remote?.refusalCount = 0
         schedule.progress.unblock()
         let before = schedule.outcome
-        switch run.history.last {
-        case .workflowExecutionCompletedEventAttributes(let end): schedule.outcome = .init(result: end.result)
-        case .workflowExecutionFailedEventAttributes(let end): schedule.outcome.failure = end.failure
-        case .workflowExecutionTimedOutEventAttributes:
-            schedule.outcome.failure = Temporal.Failure.ofWorkflowTimeout.encoded()
-        default: break
+        if let outcome = report.outcome {
+            schedule.outcome = .init(
+                result: status == .completed ? outcome.result : before.result, failure: outcome.failure)
         }
         if isOverfull, schedule.outcome.byteCount > before.byteCount { schedule.outcome = .init() }
         if status == .failed || status == .timedOut, schedule.progress.policies.pauseOnFailure,
@@ -198,7 +218,7 @@ extension Schedules: Scheduler {
         {
             let kind = status == .failed ? "failure" : "timeout"
             schedule.progress.pause(
-                ScheduleTrouble.failureNotes + "\(kind): \(run.request.workflowID)", at: milliseconds, rules)
+                ScheduleTrouble.failureNotes + "\(kind): \(report.workflowID)", at: milliseconds, rules)
         }
         schedule.progress.settle(at: milliseconds, rules)
         let isSame = schedule.outcome.result == before.result && schedule.outcome.failure == before.failure
@@ -206,10 +226,16 @@ extension Schedules: Scheduler {
     }
 
     package func didResume(_ run: Execution, at milliseconds: Int64) {
-        let chain = ScheduledRun(workflowID: run.request.workflowID, firstRunID: run.state.firstRunID)
-        guard let id = run.request.scheduleID, var schedule = self[id, in: run.state.namespace],
-            run.hold.isImported && !isWatched(chain.firstRunID, byOtherThan: schedule)
-                || schedule.progress.recent.contains(where: { $0.startWorkflowResult?.runID == chain.firstRunID })
+        guard let id = run.request.scheduleID, let schedule = self[id, in: run.state.namespace] else { return }
+        didResume(ScheduleReport(of: run), of: schedule, at: milliseconds)
+    }
+
+    func didResume(_ report: ScheduleReport, of named: Schedule, at milliseconds: Int64) {
+        var schedule = named
+        let chain = ScheduledRun(workflowID: report.workflowID, firstRunID: report.firstRunID)
+        guard
+            report.isImported && !isWatched(chain.firstRunID, byOtherThan: schedule)
+                || schedule.progress.hasStartedRecently(chain.firstRunID)
         else { return }
         schedule.progress.note(.running, ofChain: chain.firstRunID)
         if schedule.progress.running == nil, schedule.progress.policies.overlapPolicy != .allowAll {
@@ -248,7 +274,7 @@ extension Schedules: Scheduler {
 extension ScheduleProgress {
     /// Actions of the same second have the same workflow id. A trigger then tries again with the number of its action in the id.
     /// - Parameter room: by how many bytes the id may grow.
-    fileprivate mutating func renameTrigger(at place: Int, room: Int) -> Bool {
+    private mutating func renameTrigger(at place: Int, room: Int) -> Bool {
         let suffix = max(buffer[place].suffix, actionCount) + 1
         guard buffer[place].isTrigger, !policies.keepOriginalWorkflowID, "-\(suffix)".utf8.count <= room else {
             return false
@@ -257,25 +283,23 @@ extension ScheduleProgress {
         return true
     }
 
-    /// Takes the result of a start. False: the action has to be tried again.
-    fileprivate mutating func take(
-        _ result: ExecutionResult, ofActionAt place: Int, _ workflow: Temporal.WorkflowExecution, at now: Int64,
+    /// Takes the result of a start. False: the action has to be tried again after a rest.
+    /// - Parameter idByteCountMax: of a workflow id.
+    mutating func take(
+        _ answer: OrderAnswer, ofActionAt place: Int, _ run: Temporal.WorkflowExecution, idByteCountMax: Int,
+        at now: Int64,
         _ rules: Rules
     ) -> Bool {
-        if case .refused(.exhausted) = result { return false }
+        if answer.mustWait { return false }
+        if answer.isIDTaken, renameTrigger(at: place, room: idByteCountMax - run.workflowID.utf8.count) { return true }
         let action = buffer.remove(at: place)
-        switch result {
-        case .started(_, let runID, _, _):
-            didStart(action, as: .init(workflowID: workflow.workflowID, runID: runID), at: now)
-        case .refused(.alreadyStarted), .refused(.alreadyEnded): skippedCount += 1
-        default:
+        if answer.isIDTaken || answer.isIDSpent {
+            skippedCount += 1
+        } else if answer.problem.isEmpty {
+            didStart(action, as: run, at: now)
+        } else {
             droppedCount += 1
-            let reason =
-                switch result {
-                case .refused(.invalid(let reason)), .refused(.precondition(let reason)): reason
-                default: "its namespace is deprecated"
-                }
-            pause(ScheduleTrouble.refusalNotes + "\(workflow.workflowID) cannot start: \(reason)", at: now, rules)
+            pause(ScheduleTrouble.refusalNotes + "\(run.workflowID) cannot start: \(answer.problem)", at: now, rules)
         }
         return true
     }

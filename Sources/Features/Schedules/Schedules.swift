@@ -29,6 +29,8 @@ package final class Schedules: Feature {
     private var numbers: [Namespace.Number: [UTF8Key: LogIndex]] = [:]
     /// By the first run of each chain that a schedule waits for.
     private var watchers: [Chain: LogIndex] = [:]
+    /// The schedules with an order in flight, by its id.
+    private(set) var senders: [Namespace.Number: [Int64: LogIndex]] = [:]
     private(set) var deadlines = DueSchedules()
     private(set) var byteCount = 0
     /// Those that may have a trouble.
@@ -102,7 +104,11 @@ package final class Schedules: Feature {
 
     func watcher(of run: Execution) -> Schedule? {
         if watchers.isEmpty { return nil }
-        return watchers[Chain(namespace: run.state.namespace, firstRunID: run.state.firstRunID)].flatMap { self[$0] }
+        return watcher(of: run.state.firstRunID, in: run.state.namespace)
+    }
+
+    func watcher(of firstRunID: String, in namespace: Namespace.Number) -> Schedule? {
+        watchers[Chain(namespace: namespace, firstRunID: firstRunID)].flatMap { self[$0] }
     }
 
     func isWatched(_ firstRunID: String, byOtherThan schedule: Schedule) -> Bool {
@@ -155,6 +161,10 @@ package final class Schedules: Feature {
             suspects.remove(old.number)
             deadlines.remove(old)
             for chain in old.watchedChains { watchers[chain] = nil }
+            if let order = old.progress.order {
+                senders[old.namespace]?[order.id] = nil
+                if senders[old.namespace]?.isEmpty == true { senders[old.namespace] = nil }
+            }
             if new == nil { (all[old.number], numbers[old.namespace, default: [:]][UTF8Key(old.id)]) = (nil, nil) }
         }
         guard let new else { return }
@@ -162,6 +172,7 @@ package final class Schedules: Feature {
         if new.suspectedCause != nil { suspects.insert(new.number) }
         deadlines.insert(new)
         for chain in new.watchedChains { watchers[chain] = new.number }
+        if let order = new.progress.order { senders[new.namespace, default: [:]][order.id] = new.number }
         all[new.number] = Box(new)
         if old == nil { numbers[new.namespace, default: [:]][UTF8Key(new.id)] = new.number }
     }

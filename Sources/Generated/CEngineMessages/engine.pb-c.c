@@ -13390,7 +13390,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor =
   (ProtobufCMessageInit) raftoral__engine__pending_child__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_descriptors[13] =
 {
   {
     "initiated_event_id",
@@ -13524,6 +13524,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "schedule_order",
+    340,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__OutgoingMessage, content_case),
+    offsetof(Raftoral__Engine__OutgoingMessage, schedule_order),
+    &raftoral__engine__schedule_order__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedule_report",
+    341,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__OutgoingMessage, content_case),
+    offsetof(Raftoral__Engine__OutgoingMessage, schedule_report),
+    &raftoral__engine__schedule_report__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__outgoing_message__field_indices_by_name[] = {
   9,   /* field[9] = adoption */
@@ -13534,16 +13558,19 @@ static const unsigned raftoral__engine__outgoing_message__field_indices_by_name[
   0,   /* field[0] = initiated_event_id */
   8,   /* field[8] = loan */
   6,   /* field[6] = parent_closed */
+  11,   /* field[11] = schedule_order */
+  12,   /* field[12] = schedule_report */
   3,   /* field[3] = signal */
   2,   /* field[2] = start_child */
   1,   /* field[1] = user_metadata */
 };
-static const ProtobufCIntRange raftoral__engine__outgoing_message__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__engine__outgoing_message__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 3, 1 },
   { 80, 10 },
-  { 0, 11 }
+  { 340, 11 },
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor =
 {
@@ -13553,10 +13580,10 @@ const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor 
   "Raftoral__Engine__OutgoingMessage",
   "raftoral.engine",
   sizeof(Raftoral__Engine__OutgoingMessage),
-  11,
+  13,
   raftoral__engine__outgoing_message__field_descriptors,
   raftoral__engine__outgoing_message__field_indices_by_name,
-  3,  raftoral__engine__outgoing_message__number_ranges,
+  4,  raftoral__engine__outgoing_message__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__outgoing_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -13766,7 +13793,7 @@ const ProtobufCMessageDescriptor raftoral__engine__remote_message__descriptor =
   (ProtobufCMessageInit) raftoral__engine__remote_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_descriptors[5] =
 {
   {
     "id",
@@ -13816,17 +13843,31 @@ static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "order",
+    340,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageAnswer, order),
+    &raftoral__engine__order_answer__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__message_answer__field_indices_by_name[] = {
   0,   /* field[0] = id */
   3,   /* field[3] = imported_count */
+  4,   /* field[4] = order */
   1,   /* field[1] = outcome */
   2,   /* field[2] = run_id */
 };
-static const ProtobufCIntRange raftoral__engine__message_answer__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__message_answer__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 340, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor =
 {
@@ -13836,10 +13877,10 @@ const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor =
   "Raftoral__Engine__MessageAnswer",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MessageAnswer),
-  4,
+  5,
   raftoral__engine__message_answer__field_descriptors,
   raftoral__engine__message_answer__field_indices_by_name,
-  1,  raftoral__engine__message_answer__number_ranges,
+  2,  raftoral__engine__message_answer__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__message_answer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -1260,7 +1260,7 @@ const ProtobufCMessageDescriptor raftoral__engine__delete_schedule__descriptor =
   (ProtobufCMessageInit) raftoral__engine__delete_schedule__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__advance_schedule__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__advance_schedule__field_descriptors[6] =
 {
   {
     "schedule_id",
@@ -1334,33 +1334,19 @@ static const ProtobufCFieldDescriptor raftoral__engine__advance_schedule__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
-  {
-    "is_remote",
-    340,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_BOOL,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__AdvanceSchedule, is_remote),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
 };
 static const unsigned raftoral__engine__advance_schedule__field_indices_by_name[] = {
   3,   /* field[3] = function_version */
-  6,   /* field[6] = is_remote */
   4,   /* field[4] = owner */
   5,   /* field[5] = owner_incarnation */
   2,   /* field[2] = run_id */
   0,   /* field[0] = schedule_id */
   1,   /* field[1] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__engine__advance_schedule__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__advance_schedule__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 340, 6 },
-  { 0, 7 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__advance_schedule__descriptor =
 {
@@ -1370,10 +1356,10 @@ const ProtobufCMessageDescriptor raftoral__engine__advance_schedule__descriptor 
   "Raftoral__Engine__AdvanceSchedule",
   "raftoral.engine",
   sizeof(Raftoral__Engine__AdvanceSchedule),
-  7,
+  6,
   raftoral__engine__advance_schedule__field_descriptors,
   raftoral__engine__advance_schedule__field_indices_by_name,
-  2,  raftoral__engine__advance_schedule__number_ranges,
+  1,  raftoral__engine__advance_schedule__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__advance_schedule__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -2126,47 +2112,35 @@ const ProtobufCMessageDescriptor raftoral__engine__remote_runs__descriptor =
   (ProtobufCMessageInit) raftoral__engine__remote_runs__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_order__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_order__field_descriptors[3] =
 {
   {
-    "started_index",
+    "id",
     1,
     PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_UINT64,
+    PROTOBUF_C_TYPE_INT64,
     0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__PendingOrder, started_index),
+    offsetof(Raftoral__Engine__PendingOrder, id),
     NULL,
     NULL,
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "workflow_id",
+    "content",
     2,
     PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
+    PROTOBUF_C_TYPE_MESSAGE,
     0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__PendingOrder, workflow_id),
+    offsetof(Raftoral__Engine__PendingOrder, content),
+    &raftoral__engine__schedule_order__descriptor,
     NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "first_run_id",
-    3,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__PendingOrder, first_run_id),
-    NULL,
-    &protobuf_c_empty_string,
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
     "action",
-    4,
+    3,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_MESSAGE,
     0,   /* quantifier_offset */
@@ -2176,56 +2150,16 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_order__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
-  {
-    "ending",
-    5,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_BYTES,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__PendingOrder, ending),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "definition",
-    6,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_BYTES,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__PendingOrder, definition),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "milliseconds",
-    7,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_INT64,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__PendingOrder, milliseconds),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
 };
 static const unsigned raftoral__engine__pending_order__field_indices_by_name[] = {
-  3,   /* field[3] = action */
-  5,   /* field[5] = definition */
-  4,   /* field[4] = ending */
-  2,   /* field[2] = first_run_id */
-  6,   /* field[6] = milliseconds */
-  0,   /* field[0] = started_index */
-  1,   /* field[1] = workflow_id */
+  2,   /* field[2] = action */
+  1,   /* field[1] = content */
+  0,   /* field[0] = id */
 };
 static const ProtobufCIntRange raftoral__engine__pending_order__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_order__descriptor =
 {
@@ -2235,7 +2169,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_order__descriptor =
   "Raftoral__Engine__PendingOrder",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingOrder),
-  7,
+  3,
   raftoral__engine__pending_order__field_descriptors,
   raftoral__engine__pending_order__field_indices_by_name,
   1,  raftoral__engine__pending_order__number_ranges,

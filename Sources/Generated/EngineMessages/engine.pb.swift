@@ -4661,6 +4661,8 @@ extension OutgoingMessage {
         case loan(SlotLoan)
         case adoption(Adoption)
         case completion(OperationCompletion)
+        case scheduleOrder(ScheduleOrder)
+        case scheduleReport(ScheduleReport)
     }
 }
 
@@ -4688,6 +4690,8 @@ extension OutgoingMessage: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.content {
+        case .scheduleReport(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(341, since: mark) }
+        case .scheduleOrder(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(340, since: mark) }
         case .completion(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(80, since: mark) }
         case .adoption(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) }
         case .loan(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) }
@@ -4718,6 +4722,8 @@ extension OutgoingMessage.Content {
         case 10: .loan(try FieldReader.present(raw.pointee.loan, "raftoral.engine.OutgoingMessage.loan"))
         case 11: .adoption(try FieldReader.present(raw.pointee.adoption, "raftoral.engine.OutgoingMessage.adoption"))
         case 80: .completion(try FieldReader.present(raw.pointee.completion, "raftoral.engine.OutgoingMessage.completion"))
+        case 340: .scheduleOrder(try FieldReader.present(raw.pointee.schedule_order, "raftoral.engine.OutgoingMessage.schedule_order"))
+        case 341: .scheduleReport(try FieldReader.present(raw.pointee.schedule_report, "raftoral.engine.OutgoingMessage.schedule_report"))
         default: nil
         }
     }
@@ -4890,12 +4896,14 @@ public struct MessageAnswer: ComparedByEncoding {
     public var runID: String
     /// As in Adoption.
     public var importedCount: Int32
+    public var order: Optional<OrderAnswer>
 
-    public init(id: Int64 = 0, outcome: MessageOutcome = .unspecified, runID: String = "", importedCount: Int32 = 0) {
+    public init(id: Int64 = 0, outcome: MessageOutcome = .unspecified, runID: String = "", importedCount: Int32 = 0, order: OrderAnswer? = nil) {
         self.id = id
         self.outcome = outcome
         self.runID = runID
         self.importedCount = importedCount
+        self.order = order
     }
 }
 
@@ -4917,11 +4925,13 @@ extension MessageAnswer: ProtobufMessage {
             id: raw.pointee.id,
             outcome: MessageOutcome(rawValue: Int32(truncatingIfNeeded: raw.pointee.outcome.rawValue)),
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.MessageAnswer.run_id"),
-            importedCount: raw.pointee.imported_count)
+            importedCount: raw.pointee.imported_count,
+            order: try FieldReader.message(raw.pointee.order))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.order { do { let mark = writer.count; value.write(to: &writer); writer.header(340, since: mark) } }
         if self.importedCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.importedCount)) }
         if !self.runID.isEmpty { writer.text(3, self.runID) }
         if self.outcome.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.outcome.rawValue)) }

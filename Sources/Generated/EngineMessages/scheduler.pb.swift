@@ -169,17 +169,14 @@ extension ExecutionCommand {
         public var functionVersion: UInt32
         public var owner: NodeID
         public var ownerIncarnation: Incarnation
-        /// Another shard owns the workflow id.
-        public var isRemote: Bool
 
-        public init(scheduleID: String = "", workflowID: String = "", runID: String = "", functionVersion: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, isRemote: Bool = false) {
+        public init(scheduleID: String = "", workflowID: String = "", runID: String = "", functionVersion: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0) {
             self.scheduleID = scheduleID
             self.workflowID = workflowID
             self.runID = runID
             self.functionVersion = functionVersion
             self.owner = owner
             self.ownerIncarnation = ownerIncarnation
-            self.isRemote = isRemote
         }
     }
 }
@@ -195,13 +192,11 @@ extension ExecutionCommand.AdvanceSchedule: ProtobufMapped {
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.AdvanceSchedule.run_id"),
             functionVersion: raw.pointee.function_version,
             owner: try FieldReader.identifier(raw.pointee.owner, "raftoral.engine.AdvanceSchedule.owner"),
-            ownerIncarnation: try FieldReader.identifier(raw.pointee.owner_incarnation, "raftoral.engine.AdvanceSchedule.owner_incarnation"),
-            isRemote: raw.pointee.is_remote != 0)
+            ownerIncarnation: try FieldReader.identifier(raw.pointee.owner_incarnation, "raftoral.engine.AdvanceSchedule.owner_incarnation"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
-        if self.isRemote { writer.varint(340, self.isRemote ? 1 : 0) }
         if self.ownerIncarnation.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.ownerIncarnation.rawValue)) }
         if self.owner.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.owner.rawValue)) }
         if self.functionVersion != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.functionVersion)) }
@@ -607,26 +602,15 @@ extension RemoteRuns: ProtobufMessage {
 
 /// A message to another shard that has no answer yet.
 public struct PendingOrder: ComparedByEncoding {
-    /// The entry that has made it.
-    public var startedIndex: LogIndex
-    public var workflowID: String
-    public var firstRunID: String
+    public var id: Int64
+    public var content: ScheduleOrder
     /// For a start.
     public var action: Optional<BufferedAction>
-    /// ExecutionCommand that cancels or terminates; without it and an action, the order only checks.
-    public var ending: [UInt8]
-    /// Of a start, if an update has replaced it since.
-    public var definition: [UInt8]
-    public var milliseconds: Int64
 
-    public init(startedIndex: LogIndex = 0, workflowID: String = "", firstRunID: String = "", action: BufferedAction? = nil, ending: [UInt8] = [], definition: [UInt8] = [], milliseconds: Int64 = 0) {
-        self.startedIndex = startedIndex
-        self.workflowID = workflowID
-        self.firstRunID = firstRunID
+    public init(id: Int64 = 0, content: ScheduleOrder, action: BufferedAction? = nil) {
+        self.id = id
+        self.content = content
         self.action = action
-        self.ending = ending
-        self.definition = definition
-        self.milliseconds = milliseconds
     }
 }
 
@@ -645,24 +629,16 @@ extension PendingOrder: ProtobufMessage {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            startedIndex: try FieldReader.identifier(raw.pointee.started_index, "raftoral.engine.PendingOrder.started_index"),
-            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.PendingOrder.workflow_id"),
-            firstRunID: try FieldReader.text(raw.pointee.first_run_id, "raftoral.engine.PendingOrder.first_run_id"),
-            action: try FieldReader.message(raw.pointee.action),
-            ending: FieldReader.bytes(raw.pointee.ending),
-            definition: FieldReader.bytes(raw.pointee.definition),
-            milliseconds: raw.pointee.milliseconds)
+            id: raw.pointee.id,
+            content: try FieldReader.messageOrBlank(raw.pointee.content),
+            action: try FieldReader.message(raw.pointee.action))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
-        if self.milliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.milliseconds)) }
-        if !self.definition.isEmpty { writer.bytes(6, self.definition) }
-        if !self.ending.isEmpty { writer.bytes(5, self.ending) }
-        if let value = self.action { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
-        if !self.firstRunID.isEmpty { writer.text(3, self.firstRunID) }
-        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
-        if self.startedIndex.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.startedIndex.rawValue)) }
+        if let value = self.action { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        do { let mark = writer.count; self.content.write(to: &writer); writer.header(2, since: mark) }
+        if self.id != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.id)) }
     }
 }
 

@@ -2695,7 +2695,9 @@ typedef enum {
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_PARENT_CLOSED = 8,
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_LOAN = 10,
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_ADOPTION = 11,
-  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_COMPLETION = 80
+  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_COMPLETION = 80,
+  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_SCHEDULE_ORDER = 340,
+  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_SCHEDULE_REPORT = 341
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT__CASE)
 } Raftoral__Engine__OutgoingMessage__ContentCase;
 
@@ -2721,6 +2723,8 @@ struct  Raftoral__Engine__OutgoingMessage
     Raftoral__Engine__SlotLoan *loan;
     Raftoral__Engine__Adoption *adoption;
     Raftoral__Engine__OperationCompletion *completion;
+    Raftoral__Engine__ScheduleOrder *schedule_order;
+    Raftoral__Engine__ScheduleReport *schedule_report;
   };
 };
 #define RAFTORAL__ENGINE__OUTGOING_MESSAGE__INIT \
@@ -2801,10 +2805,11 @@ struct  Raftoral__Engine__MessageAnswer
    * as in Adoption
    */
   int32_t imported_count;
+  Raftoral__Engine__OrderAnswer *order;
 };
 #define RAFTORAL__ENGINE__MESSAGE_ANSWER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__message_answer__descriptor) \
-    , 0, RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_UNSPECIFIED, (char *)protobuf_c_empty_string, 0 }
+    , 0, RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, NULL }
 
 
 struct  Raftoral__Engine__StoredAnswer

@@ -123,14 +123,10 @@ struct  Raftoral__Engine__AdvanceSchedule
   uint32_t function_version;
   uint64_t owner;
   uint64_t owner_incarnation;
-  /*
-   * another shard owns the workflow id
-   */
-  protobuf_c_boolean is_remote;
 };
 #define RAFTORAL__ENGINE__ADVANCE_SCHEDULE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__advance_schedule__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 /*
@@ -325,29 +321,16 @@ struct  Raftoral__Engine__RemoteRuns
 struct  Raftoral__Engine__PendingOrder
 {
   ProtobufCMessage base;
-  /*
-   * the entry that has made it
-   */
-  uint64_t started_index;
-  char *workflow_id;
-  char *first_run_id;
+  int64_t id;
+  Raftoral__Engine__ScheduleOrder *content;
   /*
    * for a start
    */
   Raftoral__Engine__BufferedAction *action;
-  /*
-   * ExecutionCommand that cancels or terminates; without it and an action, the order only checks
-   */
-  ProtobufCBinaryData ending;
-  /*
-   * of a start, if an update has replaced it since
-   */
-  ProtobufCBinaryData definition;
-  int64_t milliseconds;
 };
 #define RAFTORAL__ENGINE__PENDING_ORDER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_order__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, {0,NULL}, {0,NULL}, 0 }
+    , 0, NULL, NULL }
 
 
 /*

@@ -1,0 +1,94 @@
+import RaftoralBase
+import RaftoralEngineMessages
+import RaftoralTemporalMessages
+
+// A schedule stays at the home of its namespace. It sends orders to runs in other shards, and these send reports back.
+extension Deliveries {
+    /// Nil: the order has to wait.
+    /// - Parameter owner: names the node of this group that gets a Swift run.
+    func obey(_ order: ScheduleOrder, owner: FunctionState?, _ change: inout Change) -> OrderAnswer? {
+        let command = try? ExecutionCommand(stored: order.command)
+        if case .start(var start)? = command, start.request.workflowID.isExactly(order.workflowID) {
+            if let owner {
+                start.function?.owner = owner.owner
+                start.function?.ownerIncarnation = owner.ownerIncarnation
+            }
+            do throws(ExecutionRejection) {
+                return OrderAnswer(toStart: try engine.perform(.start(start), &change))
+            } catch {
+                return OrderAnswer(toStart: .refused(error))
+            }
+        }
+        guard let run = engine.lookUp(workflowID: order.workflowID), run.state.firstRunID == order.firstRunID else {
+            return OrderAnswer(isMissing: true)
+        }
+        guard run.isRunning else { return OrderAnswer(isMissing: run.outbox.remote.isEmpty) }
+        switch command {
+        case .cancel(let cancel): engine.update(run, &change) { $0.requestCancel(cancel.request, &$1) }
+        case .terminate(let terminate): engine.update(run, &change) { $0.terminate(terminate.request, &$1) }
+        default: break
+        }
+        return OrderAnswer()
+    }
+}
+
+extension OrderAnswer {
+    package init(toStart result: ExecutionResult) {
+        switch result {
+        case .started: self.init()
+        case .refused(.exhausted): self.init(mustWait: true)
+        case .refused(.alreadyStarted): self.init(isIDTaken: true)
+        case .refused(.alreadyEnded): self.init(isIDSpent: true)
+        case .refused(.invalid(let reason)), .refused(.precondition(let reason)): self.init(problem: reason)
+        default: self.init(problem: "its namespace is deprecated")
+        }
+    }
+}
+
+extension ScheduleReport {
+    /// For a run that has just ended or resumed.
+    package init(of run: Execution, scheduleID: String = "") {
+        self.init(
+            scheduleID: scheduleID, workflowID: run.request.workflowID, firstRunID: run.state.firstRunID,
+            run: run.id.index, status: run.state.status, isImported: run.hold.isImported)
+        switch run.isRunning ? nil : run.history.last {
+        case .workflowExecutionCompletedEventAttributes(let end): outcome = .init(result: end.result)
+        case .workflowExecutionFailedEventAttributes(let end): outcome = .init(failure: end.failure)
+        case .workflowExecutionTimedOutEventAttributes:
+            outcome = .init(failure: Temporal.Failure.ofWorkflowTimeout.encoded())
+        default: break
+        }
+    }
+}
+
+extension Execution {
+    /// Tells a schedule in another shard that the run has ended or resumed. Continue-as-new may drop the search attribute, but it keeps
+    /// the identity. Neither needs a mark, which a run from before a halving would lack.
+    func reportToRemoteSchedule() {
+        guard let namespace, !namespace.isHome, kind == .workflow, successor == nil else { return }
+        let (identity, prefix) = (request.identity.utf8, ScheduleOrder.identity(of: "", in: namespace.name).utf8)
+        let named =
+            identity.starts(with: prefix) ? String(decoding: identity.dropFirst(prefix.count), as: UTF8.self) : nil
+        guard let id = named ?? request.scheduleID else { return }
+        outbox.send(.scheduleReport(ScheduleReport(of: self, scheduleID: id)))
+    }
+}
+
+extension ScheduleOrder {
+    /// How a schedule calls itself in histories.
+    package static func identity(of scheduleID: String, in namespace: String) -> String {
+        "temporal-scheduler-\(namespace)-\(scheduleID)"
+    }
+}
+
+extension Temporal.StartWorkflowExecutionRequest {
+    package static let scheduleAttribute = "TemporalScheduledById"
+
+    /// Of the schedule that says it has started the run.
+    package var scheduleID: String? {
+        guard let payload = searchAttributes?.indexedFields[Self.scheduleAttribute],
+            case .text(let text)? = SearchAttributeValue(payload.data)?.scalars.first
+        else { return nil }
+        return SearchAttributeValue.unescaped(text)
+    }
+}

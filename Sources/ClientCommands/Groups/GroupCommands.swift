@@ -111,13 +111,6 @@ package struct GroupCommand: ParsableCommand {
     }
 }
 
-/// Gives the reason to somebody who asks for shards of a namespace.
-@Sendable func refuseSpreading(_: String) throws -> String {
-    throw ValidationError(
-        "This release cannot spread one namespace over several groups. Use several namespaces, and place each with "
-            + "'namespace create --group' or 'group split --namespace'.")
-}
-
 private struct NewGroupView: Encodable {
     var groupID: UInt64
     var nodeIDs: [UInt64]

@@ -128,7 +128,7 @@ package struct VersionPart: RunPart {
             isPinned: run.workflowTask.isStarted)
     }
 
-    /// The versions whose workers execute a task of the run, in order. It counts as pinned to them, too.
+    /// The versions whose workers execute a task of the run, or that its unstarted children inherit, in order. It counts as pinned to them, too.
     func busyVersions(besides own: VersionUse) -> [VersionUse] {
         var busy: [VersionUse] = []
         func add(_ version: WorkerVersion) {
@@ -143,6 +143,10 @@ package struct VersionPart: RunPart {
             for activity in run.activities.abandoned where eventIDs.contains(activity.scheduledEventID) {
                 add(WorkerVersion(activity.version))
             }
+        }
+        for remote in run.outbox.remote { if let inherited = remote.versioning { add(inherited.pin) } }
+        if !run.isRunning, let pin = current?.pin {
+            for message in run.state.outbox { if case .startChild = message.content { add(pin) } }
         }
         return busy.ordered()
     }

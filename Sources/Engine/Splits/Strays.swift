@@ -73,7 +73,7 @@ extension Execution {
     package var isStray: Bool { namespace.map { $0.isSpread && !$0.owns(workflowHash) } ?? false }
 
     /// Whether replicated sums count the run. No replica deletes such a run by itself.
-    package var isInSums: Bool { (isRunning || state.keepsSlots) && !isDropped }
+    package var isInSums: Bool { (isRunning || state.keepsSlots || !version.countedBusyVersions.isEmpty) && !isDropped }
 }
 
 extension ExecutionMachine {

@@ -448,9 +448,9 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     }
 
     /// The result of a step that was recorded at any time, on any node.
-    func compareRecords(with node: Node) {
+    func compareRecords(with shards: DefaultShards) {
         for (key, record) in records.sorted(by: { ($0.key.run, $0.key.position) < ($1.key.run, $1.key.position) }) {
-            guard let run = node.observedRun(key.run) else {
+            guard let run = shards.run(key.run) else {
                 fail("nothing acknowledged is lost", "run \(key.run) is gone")
                 return
             }

@@ -266,13 +266,17 @@ final class SimulatedClient {
     }
 
     /// Forgets the workflows that began after the backup, and waits again for those that were open in it.
-    func resume(afterRestoreOf backupIndex: LogIndex, _ node: Node) {
+    func resume(afterRestoreOf backups: [GroupID: Backup], _ shards: DefaultShards) {
         workflows.removeAll { started in
-            started.run.map { $0.index > backupIndex || $0 != node.workflows.engine.runID(at: $0.index) } ?? false
+            let node = shards[started.id]
+            return started.run.map {
+                $0.index > backups.lastIndex(on: node) || $0 != node.workflows.engine.runID(at: $0.index)
+            } ?? false
         }
         for (index, started) in workflows.enumerated() {
+            let node = shards[started.id]
             guard let id = started.run, let run = node.observedRun(id),
-                !run.status.isEnded || run.endedIndex > backupIndex
+                !run.status.isEnded || run.endedIndex > backups.lastIndex(on: node)
             else { continue }
             (workflows[index].result, workflows[index].toldStatus) = (nil, nil)
             workflows[index].hasLostCancellation = started.isCancelled
@@ -284,9 +288,10 @@ final class SimulatedClient {
     }
 
     /// Every acknowledged workflow is there, once, with the result that its client got.
-    func checkWorkflows(_ node: Node) {
+    func checkWorkflows(_ shards: DefaultShards) {
         for started in workflows {
             guard let id = started.run else { continue }
+            let node = shards[started.id]
             guard let run = node.observedRun(id), run.workflowID == started.id else {
                 simulation.checker.fail("nothing acknowledged is lost", "\(started.id), run \(id), is gone")
                 return

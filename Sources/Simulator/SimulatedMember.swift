@@ -61,7 +61,6 @@ final class SimulatedMember {
     var isUp: Bool { state == .running || state == .starting }
     /// Nil on a spare node.
     var workflowGroup: GroupObservation? { node?.observedGroups.first { $0.id != .membership } }
-    var hasDefaultNamespace: Bool { node?.workflows.engine.namespaces[defaultNamespace] != nil }
     var appliedEntryCount: Int { node?.observedGroups.reduce(0) { $0 + Int($1.appliedIndex.rawValue) } ?? 0 }
 
     // MARK: - Life

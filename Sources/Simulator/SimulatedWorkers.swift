@@ -39,10 +39,12 @@ final class SimulatedWorkers {
         for worker in workers { worker.process?.markCacheAsStale() }
     }
 
-    func resume(afterRestoreOf backupIndex: LogIndex, _ node: Node) { client.resume(afterRestoreOf: backupIndex, node) }
+    func resume(afterRestoreOf backups: [GroupID: Backup], _ shards: DefaultShards) {
+        client.resume(afterRestoreOf: backups, shards)
+    }
 
-    func check(_ node: Node) {
-        client.check(node)
+    func check(_ shards: DefaultShards) {
+        client.check(shards)
     }
 
     func end() {

@@ -70,7 +70,7 @@ final class Simulation {
         var draw = world.random("profile")
         var drawn = options.isChurning ? FaultProfile.churn(drawnFrom: &draw) : FaultProfile(drawnFrom: &draw)
         if options.usesWorkers, !options.isChurning { drawn.drawOperations(world.random("operations")) }
-        if options.hasGroups { drawn.adaptToGroups() }
+        if options.hasGroups { drawn.adaptToGroups(withShards: options.usesShards) }
         var profile = options.profile ?? drawn
         profile.weights = options.weights ?? profile.weights
         if options.hasGroups { profile.weights[.allDisksFull] = 0 }
@@ -296,16 +296,16 @@ final class Simulation {
     private func checkEnd() {
         guard checker.violation == nil else { return }
         // A page with a flipped byte cannot be read, although its node may not have come across it yet.
-        guard let node = active.first(where: { $0 !== damage?.member && $0.hasDefaultNamespace })?.node else {
+        guard let shards = DefaultShards(active.filter { $0 !== damage?.member }) else {
             return checker.fail("liveness", "no node has the default namespace")
         }
-        checkWorkloads(on: node)
+        checkWorkloads(on: shards)
     }
 
-    func checkWorkloads(on node: Node) {
-        checker.compareRecords(with: node)
-        for client in clients { client.checkWorkflows(node) }
-        workers?.check(node)
+    func checkWorkloads(on shards: DefaultShards) {
+        checker.compareRecords(with: shards)
+        for client in clients { client.checkWorkflows(shards) }
+        workers?.check(shards)
         if let problem = options.endProblem?(effects) { checker.fail("the outside world is right at the end", problem) }
     }
 
@@ -354,15 +354,12 @@ final class Simulation {
         workers?.willRestore()
         if let backup = backups.newest { disasters.restore(backup) } else { groups?.disasters.restore() }
         pass(.seconds(options.recoverySeconds)) {
-            !disasters.isUnderWay && active.contains(where: \.hasDefaultNamespace)
+            !disasters.isUnderWay && DefaultShards(active) != nil
         }
-        guard let node = active.first(where: { $0.hasDefaultNamespace })?.node,
-            let backup = parts[node.workflows.group.id]
-        else {
-            return checker.fail("liveness", whatIsMissing)
-        }
-        for client in clients { client.resume(afterRestoreOf: backup.index, node) }
-        workers?.resume(afterRestoreOf: backup.index, node)
+        guard let shards = DefaultShards(active) else { return checker.fail("liveness", whatIsMissing) }
+        groups?.families?.resumeAfterRestore { shards[$0].observedExecution(workflowID: $0) != nil }
+        for client in clients { client.resume(afterRestoreOf: parts, shards) }
+        workers?.resume(afterRestoreOf: parts, shards)
         awaitRecovery()
         endTogether()
         checkEnd()

@@ -64,9 +64,11 @@ public struct SimulationOptions: Sendable {
     package var laterFailover: FailoverStory?
     /// Whether an operator adds groups and splits them, with a profile that the seed draws.
     package var usesGroups = false
+    /// Whether that profile also spreads and halves namespaces.
+    package var usesShards = false
     /// Replaces that profile.
     var groupProfile: GroupProfile?
-    var groupStory: GroupStory?
+    var groupStory: (any Story)?
     /// Whether most nodes have tiny caches, each another one.
     var variesCaches = true
 
@@ -78,6 +80,12 @@ public struct SimulationOptions: Sendable {
     package mutating func drawGroups() {
         var random = SimulatedWorld(seed: seed).random("use of the archive")
         usesGroups = random.draw(0...3) == 2
+    }
+
+    /// Gives most of the seeds that have several groups spread namespaces.
+    package mutating func drawShards() {
+        var random = SimulatedWorld(seed: seed).random("use of shards")
+        usesShards = random.chance(perMille: 600)
     }
 
     /// Gives a quarter of the seeds an archive, and another quarter a failover. The others keep their course.

@@ -57,6 +57,11 @@ public struct SimulationStatistics: Sendable {
     var extracts = 0
     var addedGroups = 0
     var splits = 0
+    /// Those of them that have halved a range.
+    var halvings = 0
+    var families = 0
+    /// Starts of children and signals that have gone to another group.
+    var crossings = 0
     var abortedSplits = 0
     /// Those of them that had frozen their namespaces.
     var thawedSplits = 0

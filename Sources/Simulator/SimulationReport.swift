@@ -20,6 +20,7 @@ extension SimulationOutcome {
         if s.addedGroups + s.splits + s.abortedSplits > 0 {
             text += " added \(s.addedGroups) splits \(s.splits) aborts \(s.abortedSplits) (\(s.thawedSplits) frozen)"
         }
+        if s.halvings > 0 { text += " halvings \(s.halvings) families \(s.families) crossings \(s.crossings)" }
         if s.archivedObjects > 0 {
             text += " archived \(s.archivedObjects) gaps \(s.gaps) pruned \(s.prunedObjects) extracts \(s.extracts)"
         }

@@ -199,11 +199,12 @@ final class WorkerClient {
     }
 
     /// Forgets the runs that began after the backup. Those that were open in it get their signals again, and have to end again.
-    func resume(afterRestoreOf backupIndex: LogIndex, _ node: Node) {
-        runs.removeAll { node.observedExecution(workflowID: $0.workflowID) == nil }
+    func resume(afterRestoreOf backups: [GroupID: Backup], _ shards: DefaultShards) {
+        runs.removeAll { shards[$0.workflowID].observedExecution(workflowID: $0.workflowID) == nil }
         for (index, started) in runs.enumerated() {
+            let node = shards[started.workflowID]
             guard let run = node.observedExecution(workflowID: started.workflowID),
-                run.isRunning || run.state.closedIndex > backupIndex
+                run.isRunning || run.state.closedIndex > backups.lastIndex(on: node)
             else { continue }
             runs[index] = StartedRun(workflowID: started.workflowID, input: started.input, runID: started.runID)
             openCount += 1
@@ -216,8 +217,9 @@ final class WorkerClient {
     }
 
     /// Every acknowledged run is there, once, with the history that its client read.
-    func check(_ node: Node) {
+    func check(_ shards: DefaultShards) {
         for started in runs where !started.runID.isEmpty {
+            let node = shards[started.workflowID]
             guard let run = node.observedExecution(workflowID: started.workflowID, runID: started.runID) else {
                 checker.fail("nothing acknowledged is lost", "\(started.workflowID), run \(started.runID), is gone")
                 return

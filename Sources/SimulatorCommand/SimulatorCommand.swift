@@ -60,6 +60,13 @@ struct SimulatorCommand: ParsableCommand {
     @Flag(inversion: .prefixedNo, help: "Whether groups are added and split. (default: in a quarter of the seeds)")
     var groups: Bool?
 
+    @Flag(
+        inversion: .prefixedNo, help: "Whether namespaces are spread and halved. (default: in most seeds with groups)")
+    var shards: Bool?
+
+    @Option(help: "Play only these scenarios, with commas between them.")
+    var scenarios = ""
+
     @Flag(help: "Run only the stories of splits; the seed selects one.")
     var groupStories = false
 
@@ -111,7 +118,15 @@ struct SimulatorCommand: ParsableCommand {
     func validate() throws {
         let unknown = faults.split(separator: ",").first { Fault.Kind(rawValue: String($0)) == nil }
         if let unknown { throw ValidationError("there is no class of faults '\(unknown)'") }
-        if churn, groups == true { throw ValidationError("--churn has one group: leave out --groups") }
+        if churn, groups == true || shards == true {
+            throw ValidationError("--churn has one group: leave out --groups and --shards")
+        }
+        if shards == true, groups == false {
+            throw ValidationError("--shards needs several groups: leave out --no-groups")
+        }
+        if let name = scenarios.split(separator: ",").first(where: { ScenarioKind(named: $0) == nil }) {
+            throw ValidationError("there is no scenario '\(name)'")
+        }
         if count == 0 { throw ValidationError("--count is at least 1") }
     }
 
@@ -120,7 +135,10 @@ struct SimulatorCommand: ParsableCommand {
         if let injected { return try runInjected(InjectedBug.all[injected], first) }
         if injectedBugs { return try huntInjected() }
         if scale {
-            guard reportScale(seed: seed ?? 1, seconds: max(1, seconds ?? 3), printsEvents: events) else {
+            guard
+                reportScale(
+                    seed: seed ?? 1, seconds: max(1, seconds ?? 3), isSpread: shards != false, printsEvents: events)
+            else {
                 throw ExitCode.failure
             }
             return
@@ -139,7 +157,8 @@ struct SimulatorCommand: ParsableCommand {
 
     private func options(seed: UInt64) -> SimulationOptions {
         var options = SimulationOptions(seed: seed)
-        if let groups {
+        if let shards { options.usesShards = shards } else { options.drawShards() }
+        if let groups = shards == true ? true : groups {
             options.usesGroups = groups
         } else if archive == nil, !speed, !calm, !churn, !onlyFailovers, !equalNodes {
             options.drawGroups()
@@ -167,6 +186,9 @@ struct SimulatorCommand: ParsableCommand {
         }
         if equalNodes { options.onlyFounding = FoundingStory(seed: seed) }
         if groupStories { options.play(GroupStory.allCases[Int(seed % UInt64(GroupStory.allCases.count))]) }
+        if groupStories, shards == true {
+            options.play(ShardStory.allCases[Int(seed % UInt64(ShardStory.allCases.count))])
+        }
         if speed { makeSteady(&options) }
         if calm {
             options.profile = .calm
@@ -176,6 +198,7 @@ struct SimulatorCommand: ParsableCommand {
         if onlyScenarios { options.playOnly(ScenarioKind.ordinary) }
         if onlyRetention { options.playOnly([.retention, .coldStorage]) }
         if onlyMoves { options.playOnly([.move]) }
+        if !scenarios.isEmpty { options.playOnly(scenarios.split(separator: ",").compactMap(ScenarioKind.init)) }
         let kinds = faults.split(separator: ",").compactMap { Fault.Kind(rawValue: String($0)) }
         if !kinds.isEmpty { options.weights = Dictionary(uniqueKeysWithValues: Set(kinds).map { ($0, 1) }) }
         if events { options.traceSink = { say($0) } }
@@ -221,6 +244,8 @@ struct SimulatorCommand: ParsableCommand {
         if equalNodes { flags.append("--equal-nodes") }
         if let archive { flags.append(archive ? "--archive" : "--no-archive") }
         if let groups { flags.append(groups ? "--groups" : "--no-groups") }
+        if let shards { flags.append(shards ? "--shards" : "--no-shards") }
+        if !scenarios.isEmpty { flags += ["--scenarios", scenarios] }
         if groupStories { flags.append("--group-stories") }
         if !faults.isEmpty { flags += ["--faults", faults] }
         if events { flags.append("--events") }

@@ -250,13 +250,15 @@ final class Failover {
             let result = ask(new, GetWorkflowResultRequest(workflowID: "", runID: run), rule: Self.workRule)
             if result?.status != .completed { old.checker.fail(Self.workRule, "run \(run): \(result?.failure ?? "")") }
         }
-        if setup.isPlanned { wait(for: "the clients", rule: Self.workRule) { old.areClientsIdle } }
+        if setup.isPlanned {
+            wait(for: "the clients", rule: Self.workRule) { old.areClientsIdle && old.groups?.families?.goal == nil }
+        }
         new.recover()
         new.endTogether()
         guard setup.isPlanned, old.checker.violation == nil,
-            let node = new.active.first(where: \.hasDefaultNamespace)?.node
+            let shards = DefaultShards(new.active)
         else { return }
-        old.checkWorkloads(on: node)
+        old.checkWorkloads(on: shards)
         old.checkVariables()
     }
 }

@@ -43,6 +43,8 @@ struct FailoverSetup {
             draw()
             var random = SimulatedWorld(seed: options.seed).random("groups")
             options.groupProfile = GroupProfile(drawnFrom: &random)
+            if base.usesShards { options.groupProfile?.drawShards(&random) }
+            options.groupProfile?.firstShardCount = 1
             teams = teams.indices.map { [$0] }
             profile.driftPartsPerMillionMax = min(profile.driftPartsPerMillionMax, GroupProfile.driftPartsPerMillionMax)
         case .plannedGroups, .cutOffGroups, .unseenSplit:
@@ -51,8 +53,11 @@ struct FailoverSetup {
             options.nodeCount = 1
             (isPlanned, teams) = story == .plannedGroups ? (true, [[0, 1]]) : (false, [[0], [1]])
         }
-        // The ledgers expect all that was acknowledged.
-        if !isPlanned { options.groupProfile?.ledgerPauseMilliseconds = nil }
+        // The ledgers and the families expect all that was acknowledged.
+        if !isPlanned {
+            options.groupProfile?.ledgerPauseMilliseconds = nil
+            options.groupProfile?.familyPauseMilliseconds = nil
+        }
         if isPlanned {
             (options.clientCount, options.workerThinkMilliseconds) = (1, 3_000)
             profile.workers = WorkerProfile()

@@ -7,7 +7,7 @@ import RaftoralWorkflows
 
 /// Checks the rules between workflow groups. It sees each entry when the first node applies it, so it knows the newest state of all.
 final class GroupChecker {
-    static let ownerRule = "a namespace never has two owners"
+    static let ownerRule = "no hash has two owners"
     static let outcomeRule = "a namespace moves exactly when its split is committed"
     static let freezeRule = "a group changes only the runs that it owns"
     static let planRule = "a split freezes once"
@@ -17,9 +17,18 @@ final class GroupChecker {
 
     enum Step { case planned, frozen, regrouping, founded, decided, ended }
 
+    private struct Shard: Equatable {
+        let name: String
+        let range: HashRange
+    }
+
     private unowned let checker: InvariantChecker
+    let messages: MessageChecker
+    let limits: LimitChecker
+    /// The namespaces that have had more than one shard.
+    private(set) var spread: Set<String> = []
     private(set) var membership = MembershipState()
-    private var owned: [GroupID: [Namespace.Number: String]] = [:]
+    private var owned: [GroupID: [Namespace.Number: Shard]] = [:]
     /// What each plan moves. The membership forgets that after an abort.
     private(set) var moving: [GroupID: [NamespacePlace]] = [:]
     private var splits: [GroupID: SplitState] = [:]
@@ -30,15 +39,24 @@ final class GroupChecker {
     /// Hears of each step of a split and of the node that takes it, in the middle of that node's turn.
     var onStep: (Step, _ plan: GroupID, NodeID) -> Void = { _, _, _ in }
 
-    init(_ checker: InvariantChecker) { self.checker = checker }
+    init(_ checker: InvariantChecker) {
+        (self.checker, messages, limits) = (checker, MessageChecker(checker), LimitChecker(checker))
+    }
 
-    /// Returns nil while the namespace is frozen.
-    func owner(of name: String) -> GroupID? { owned.filter { $0.value.values.contains(name) }.keys.max() }
+    /// Returns nil while the shard is frozen. The default hash is that of the home.
+    func owner(of name: String, hash: UInt64 = 0) -> GroupID? {
+        owned.filter { $0.value.values.contains { $0.name == name && $0.range.contains(hash) } }.keys.max()
+    }
 
-    func namespaces(of group: GroupID) -> [String] { owned[group]?.values.sorted() ?? [] }
+    func owners(of name: String) -> [GroupID] {
+        owned.filter { $0.value.values.contains { $0.name == name } }.keys.sorted()
+    }
+
+    func namespaces(of group: GroupID) -> [String] { owned[group]?.values.map(\.name).sorted() ?? [] }
 
     func hasAllEndpoints(for namespace: String) -> Bool {
-        owner(of: namespace).map { endpointDigests[$0] == endpointDigests[.firstWorkflows] } ?? false
+        owner(of: namespace) != nil && !(isAnyFrozen && spread.contains(namespace))
+            && owners(of: namespace).allSatisfy { endpointDigests[$0] == endpointDigests[.firstWorkflows] }
     }
 
     func hasFrozen(_ plan: GroupID) -> Bool { freezes[plan] != nil }
@@ -50,19 +68,31 @@ final class GroupChecker {
         if let state = entry.membership { return observe(state, on: entry.node) }
         guard let machine = entry.machine as? EngineMachine else { return }
         let before = owned[entry.group] ?? [:]
-        var now = Dictionary(uniqueKeysWithValues: machine.engine.namespaces.all.map { ($0.number, $0.name) })
+        var now = Dictionary(
+            uniqueKeysWithValues: machine.engine.namespaces.all.map {
+                ($0.number, Shard(name: $0.name, range: $0.range))
+            })
         if let split = machine.split, split.phase == .frozen {
             for place in moving[split.plan] ?? [] { now[place.number] = nil }
         }
         (owned[entry.group], endpointDigests[entry.group]) = (now, machine.engine.endpoints.digest)
         if now != before { checkOwners(entry.group) }
         if let split = machine.split, split != splits[entry.group] { observe(split, entry) }
-        guard !membership.groups.isEmpty else { return }
         checkTime(entry)
-        for run in machine.engine.cache.runs where run.changedIndex == entry.entry.index {
-            guard before[run.state.namespace] == nil, now[run.state.namespace] == nil else { continue }
-            checker.fail(Self.freezeRule, "group \(entry.group), index \(entry.entry.index): run \(run.id)")
+        let index = entry.entry.index
+        var changed: [Execution] = []
+        for run in machine.engine.cache.runs where run.changedIndex == index {
+            let shard = now[run.state.namespace] ?? before[run.state.namespace]
+            if shard?.range.contains(run.workflowHash) == true {
+                changed.append(run)
+            } else if shard == nil || !run.state.isDeleted {
+                checker.fail(
+                    Self.freezeRule, "group \(entry.group), index \(index): \(run.request.workflowID), run \(run.id)")
+            }
         }
+        changed.sort { $0.id.index < $1.id.index }
+        messages.observe(changed, in: entry.group, index: index, milliseconds: newestMilliseconds[entry.group] ?? 0)
+        limits.observe(changed, index: index)
     }
 
     func founds(_ group: GroupID, node: NodeID, index: LogIndex, digest: UInt64) {
@@ -89,8 +119,11 @@ final class GroupChecker {
     }
 
     private func checkOwners(_ group: GroupID) {
+        let shards = owned[group] ?? [:]
+        spread.formUnion(shards.values.filter { !$0.range.isWhole }.map(\.name))
         for other in owned.keys.sorted() where other != group {
-            guard let name = owned[group]?.filter({ owned[other]?[$0.key] != nil }).values.min() else { continue }
+            let shared = shards.filter { owned[other]?[$0.key]?.range.overlaps($0.value.range) == true }
+            guard let name = shared.values.map(\.name).min() else { continue }
             checker.fail(Self.ownerRule, "groups \(group) and \(other) own '\(name)'")
         }
     }
@@ -109,7 +142,9 @@ final class GroupChecker {
         }
         guard before?.phase == .frozen, let record = membership.record(of: plan) else { return }
         let shouldOwn = record.exists == (plan == group)
-        let isRight = record.namespaces.allSatisfy { (owned[group]?[$0.number] != nil) == shouldOwn }
+        let isRight = record.namespaces.allSatisfy {
+            (owned[group]?[$0.number]?.range.contains($0.hashRange.last) == true) == shouldOwn
+        }
         if record.phase == .planned || !isRight {
             checker.fail(
                 Self.outcomeRule, "plan \(plan) is \(record.phase), and leaves group \(group) \(namespaces(of: group))")

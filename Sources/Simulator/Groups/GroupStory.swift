@@ -3,7 +3,12 @@ import RaftoralClusterClient
 import RaftoralMessages
 
 /// An order of events with several groups that chance would rarely find. A story takes the place of a seed's faults.
-package enum GroupStory: CaseIterable, Sendable {
+protocol Story: Sendable {
+    func play(in simulation: Simulation, _ groups: SimulatedGroups)
+}
+
+/// The stories of whole namespaces.
+package enum GroupStory: CaseIterable, Sendable, Story {
     /// A namespace moves twice in a calm cluster.
     case move
     /// The new nodes cannot reach each other. After the abort, late copies of its entries meet the next split.
@@ -74,16 +79,11 @@ private struct Stage {
 
     func playMove() {
         groups.addSpares(groups.profile.nodeCount)
-        // A node that changes its group closes its connections, which SDKs hide and the ledgers do not.
         for _ in 0..<2 {
             split(expecting: .serving)
             simulation.pass(.seconds(2))
         }
-        for ledger in groups.ledgers {
-            guard ledger.longestCall >= .seconds(2) || ledger.failures.contains(where: { $0.code != .unavailable })
-            else { continue }
-            ledger.client.fail(GroupStory.pauseRule, "\(ledger.longestCall / 1_000_000) ms, \(ledger.failures)")
-        }
+        for ledger in groups.ledgers { ledger.checkPauses() }
     }
 
     func playTimeout() {

@@ -19,8 +19,8 @@ final class Ledger {
     private(set) var acknowledged: [String] = []
     /// A later read may not find fewer signals than an earlier one.
     private var seenCount = 0
-    private(set) var failures: [GRPCStatus] = []
-    private(set) var longestCall: Nanoseconds = 0
+    private var failures: [GRPCStatus] = []
+    private var longestCall: Nanoseconds = 0
     var isAsking = true
 
     /// The start of the run and its first workflow task.
@@ -50,6 +50,12 @@ final class Ledger {
             script.readHistory(of: client.name) { [unowned self] in check($0.compactMap(\.signalName)) }
         }
         script?.begin()
+    }
+
+    /// A node that changes its group closes its connections, which SDKs hide and the ledgers do not.
+    func checkPauses() {
+        guard longestCall >= .seconds(2) || failures.contains(where: { $0.code != .unavailable }) else { return }
+        client.fail(GroupStory.pauseRule, "\(longestCall / 1_000_000) ms, \(failures)")
     }
 
     private func write(then next: @escaping () -> Void) {

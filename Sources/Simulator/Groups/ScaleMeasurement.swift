@@ -4,8 +4,8 @@ import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 
-/// What the busiest node does in a second, in a calm cluster whose groups all have the same load. Each group has 3 nodes and one
-/// namespace, 2 nodes are spare, and every call goes to a random node.
+/// What the busiest node does in a second, in a calm cluster whose groups all have the same load. Each group has 3 nodes,
+/// 2 nodes are spare, and every call goes to a random node.
 package struct ScaleMeasurement {
     package let nodeCount: Int
     /// Completed in the whole cluster.
@@ -20,8 +20,9 @@ package struct ScaleMeasurement {
     /// Started in each group.
     package static let workflowsPerSecond: UInt64 = 100
 
+    /// - Parameter isSpread: all groups share one namespace and one queue. Otherwise each has its own.
     /// - Parameter traceSink: gets the events of the measured time.
-    package init(groupCount: Int, seed: UInt64, seconds: UInt64, traceSink: ((String) -> Void)?) {
+    package init(groupCount: Int, isSpread: Bool, seed: UInt64, seconds: UInt64, traceSink: ((String) -> Void)?) {
         var options = SimulationOptions(seed: seed)
         (options.clientCount, options.profile, options.groupProfile) = (0, .calm, GroupProfile())
         options.groupProfile?.ledgerPauseMilliseconds = nil
@@ -36,7 +37,10 @@ package struct ScaleMeasurement {
         for _ in 1..<groupCount { groups.add() }
         groups.settle()
         let load = SteadyLoad(simulation)
-        for group in groups.membership.workflowGroups { simulation.operators.loop.deliver { load.begin(in: group) } }
+        let all = groups.membership.workflowGroups
+        for owners in isSpread ? [all] : all.map({ [$0] }) {
+            simulation.operators.loop.deliver { load.begin(in: owners) }
+        }
         simulation.pass(.seconds(2))
         let (before, completed) = (simulation.active.map(Self.counts), load.completedCount)
         simulation.world.traceSink = traceSink
@@ -57,6 +61,7 @@ package struct ScaleMeasurement {
 private final class SteadyLoad {
     private let client: ScenarioClient
     private let connections: [NodeConnection]
+    private var startedCount = 0
     private(set) var completedCount = 0
 
     init(_ simulation: Simulation) {
@@ -69,21 +74,22 @@ private final class SteadyLoad {
         }
     }
 
-    func begin(in group: GroupID) {
-        let name = "tenant-\(group)"
+    func begin(in groups: [GroupID]) {
+        let (name, placement) = ("tenant-\(groups[0])", groups.map { "\($0)" }.joined(separator: ","))
         let request = Temporal.RegisterNamespaceRequest(
-            namespace: name, workflowExecutionRetentionPeriod: Script.forever, data: [namespaceGroupKey: "\(group)"])
+            namespace: name, workflowExecutionRetentionPeriod: Script.forever, data: [namespaceGroupKey: placement])
         client.send(request, tolerating: .alreadyExists) { [self] _ in
-            for _ in 0..<4 { poll(name) }
-            start(1, in: name)
+            for _ in 0..<4 * groups.count { poll(name) }
+            for _ in groups { client.after(client.random.draw(1...10)) { [self] in start(in: name) } }
         }
     }
 
-    private func start(_ number: Int, in namespace: String) {
-        var request = client.startRequest("w-\(number)")
+    private func start(in namespace: String) {
+        startedCount += 1
+        var request = client.startRequest("w-\(startedCount)")
         request.namespace = namespace
         call(request) { _ in }
-        client.after(1_000 / ScaleMeasurement.workflowsPerSecond) { [self] in start(number + 1, in: namespace) }
+        client.after(1_000 / ScaleMeasurement.workflowsPerSecond) { [self] in start(in: namespace) }
     }
 
     private func poll(_ namespace: String) {

@@ -13,6 +13,7 @@ final class SimulatedGroups {
     let profile: GroupProfile
     let disasters: GroupDisasters
     private(set) var ledgers: [Ledger] = []
+    private(set) var families: Families?
     /// A story hears of each step just after the turn in which a node has taken it.
     var onStep: (GroupChecker.Step, GroupRecord) -> Void = { _, _ in }
     private unowned let simulation: Simulation
@@ -28,7 +29,9 @@ final class SimulatedGroups {
     init?(_ simulation: Simulation) {
         guard simulation.options.hasGroups else { return nil }
         var random = simulation.world.random("groups")
-        profile = simulation.options.groupProfile ?? GroupProfile(drawnFrom: &random)
+        var profile = simulation.options.groupProfile ?? GroupProfile(drawnFrom: &random)
+        if simulation.options.usesShards, simulation.options.groupProfile == nil { profile.drawShards(&random) }
+        self.profile = profile
         (self.simulation, self.random, disasters) = (simulation, random, GroupDisasters(simulation))
     }
 
@@ -41,6 +44,17 @@ final class SimulatedGroups {
             simulation.operators.log.record("sees plan \(plan) \(step) on node \(node)")
             simulation.world.schedule(after: 0) { [unowned self] in follow(step, of: plan, on: node) }
         }
+        truth.messages.onCrossing = { [unowned self] in followMessage(from: $0, to: $1) }
+        for _ in 1..<profile.firstShardCount {
+            addSpares(profile.nodeCount)
+            halve(anyOwner())
+            settle()
+        }
+        if profile.familyPauseMilliseconds != nil, simulation.options.usesWorkers {
+            let families = Families(profile, simulation.operators.client(named: "families"))
+            self.families = families
+            simulation.operators.loop.deliver(families.begin)
+        }
         if profile.groupCountMax > 1 {
             addSpares(profile.nodeCount)
             growLater()
@@ -52,7 +66,10 @@ final class SimulatedGroups {
         for ledger in ledgers { simulation.operators.loop.deliver(ledger.begin) }
     }
 
-    func stopAsking() { for ledger in ledgers { ledger.isAsking = false } }
+    func stopAsking() {
+        for ledger in ledgers { ledger.isAsking = false }
+        families?.isAsking = false
+    }
 
     /// No split is open, and each node runs the group that the membership gives it.
     var isSettled: Bool {
@@ -62,7 +79,7 @@ final class SimulatedGroups {
 
     /// What has to happen before the seed can end.
     var goal: ScenarioClient.Goal? {
-        guard !isSettled else { return ledgers.compactMap(\.client.goal).first }
+        guard !isSettled else { return ledgers.compactMap(\.client.goal).first ?? families?.goal }
         let plans = membership.groups.map { "\($0.groupID) is \($0.phase)\($0.isSettled ? "" : " and open")" }
         return .init(rule: Self.endRule, detail: "of the groups, \(plans.joined(separator: ", "))")
     }
@@ -71,6 +88,8 @@ final class SimulatedGroups {
         let aborted = membership.groups.filter { $0.phase == .aborted }
         statistics.addedGroups = membership.groups.count { !$0.isSplit }
         statistics.splits = membership.groups.count { $0.isSplit && $0.exists }
+        statistics.halvings = membership.groups.count { $0.halves && $0.exists }
+        statistics.families = families?.endedCount ?? 0
         statistics.abortedSplits = aborted.count
         statistics.thawedSplits = aborted.count { truth.hasFrozen($0.groupID) }
     }
@@ -84,6 +103,20 @@ final class SimulatedGroups {
     }
 
     func anyGroup() -> GroupID { random.pick(membership.workflowGroups) ?? .firstWorkflows }
+
+    /// Returns the groups of a new namespace, as `--groups` takes them.
+    func anyPlacement() -> String {
+        guard drawsSpread() else { return "\(anyGroup())" }
+        return membership.workflowGroups.shuffled(using: &random).prefix(3).map { "\($0)" }.joined(separator: ",")
+    }
+
+    private func drawsSpread() -> Bool { profile.spreadPerMille > 0 && random.chance(perMille: profile.spreadPerMille) }
+
+    /// Returns a group with a shard of `default`, unless all are frozen.
+    private func anyOwner() -> GroupID {
+        let owners = truth.owners(of: defaultNamespace)
+        return (owners.count == 1 ? owners.first : random.pick(owners)) ?? anyGroup()
+    }
 
     /// A group keeps three nodes. A spare node may leave at any step of a split that takes three.
     func mayLeave(_ member: SimulatedMember) -> Bool {
@@ -114,9 +147,9 @@ final class SimulatedGroups {
         for _ in 0..<max(0, max(2, profile.nodeCount) - spares) { simulation.addMember(to: .spare).start() }
         guard freeSpares.count >= profile.nodeCount else { return }
         if random.chance(perMille: profile.addPerMille) { return ask(addition()) }
-        let source = random.chance(perMille: 700) ? truth.owner(of: defaultNamespace) ?? anyGroup() : anyGroup()
+        let source = random.chance(perMille: 700) ? anyOwner() : anyGroup()
         let names = truth.namespaces(of: source).filter { random.chance(perMille: $0 == defaultNamespace ? 800 : 500) }
-        if !names.isEmpty { ask(splitting(names, of: source)) }
+        if !names.isEmpty { ask(splitting(names, of: source, halves: drawsSpread())) }
     }
 
     private func addition() -> AddGroupRequest {
@@ -124,9 +157,10 @@ final class SimulatedGroups {
         return AddGroupRequest(nodeIDs: Array(freeSpares.prefix(profile.nodeCount)), requestID: "g-\(requestCount)")
     }
 
-    private func splitting(_ names: [String], of source: GroupID) -> SplitGroupRequest {
+    private func splitting(_ names: [String], of source: GroupID, halves: Bool = false) -> SplitGroupRequest {
         let new = addition()
-        return SplitGroupRequest(groupID: source, namespaces: names, nodeIDs: new.nodeIDs, requestID: new.requestID)
+        return SplitGroupRequest(
+            groupID: source, namespaces: names, nodeIDs: new.nodeIDs, requestID: new.requestID, halves: halves)
     }
 
     /// Asks any node once. The membership shows what has come of it.
@@ -163,8 +197,22 @@ final class SimulatedGroups {
 
     private func strike(_ plan: GroupRecord, _ actor: NodeID) {
         let leaders = [.membership, plan.sourceGroupID, plan.groupID].compactMap { simulation.leader(of: $0) }
+        strike(oneOf: random.chance(perMille: 400) ? machines(of: [actor]) : leaders + machines(of: plan.founders))
+    }
+
+    /// The message has just acted, and its answer has not left yet.
+    private func followMessage(from sender: GroupID, to receiver: GroupID) {
+        simulation.statistics.crossings += 1
+        simulation.world.schedule(after: 0) { [unowned self] in
+            guard simulation.isRough, !simulation.isCalmed, random.chance(perMille: profile.lostAnswerPerMille) else {
+                return
+            }
+            strike(oneOf: [sender, receiver].compactMap { simulation.leader(of: $0) })
+        }
+    }
+
+    private func strike(oneOf victims: [SimulatedMember]) {
         let kinds = Self.aimedFaults.filter { simulation.profile.weights[$0, default: 0] > 0 }
-        let victims = random.chance(perMille: 400) ? machines(of: [actor]) : leaders + machines(of: plan.founders)
         guard let kind = random.pick(kinds), let victim = random.pick(victims), victim.isUp else { return }
         let duration = Nanoseconds.milliseconds(random.drawLogarithmic(20...10_000))
         simulation.operators.log.record("sees \(kind) hit \(victim.host) for \(duration / 1_000_000) ms")
@@ -213,6 +261,10 @@ final class SimulatedGroups {
         wait(for: "the namespaces") { names.allSatisfy { truth.owner(of: $0) != nil } }
         return names.first.flatMap(truth.owner).flatMap { insist(on: splitting(names, of: $0)) }
     }
+
+    /// Returns when the halving of this group's shard of `default` is planned.
+    @discardableResult
+    func halve(_ source: GroupID) -> GroupID? { insist(on: splitting([defaultNamespace], of: source, halves: true)) }
 
     private func insist(on request: some MethodRequest) -> GroupID? {
         let count = membership.groups.count

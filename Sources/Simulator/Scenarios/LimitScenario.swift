@@ -22,6 +22,8 @@ final class LimitScenario: Scenario {
 
     func begin() {
         setLimits(removes: false) { [unowned self] in
+            client.declareLimit(1, of: .runs(type: client.name))
+            client.declareLimit(1, of: .activities(queue: client.name))
             let requests = ids.map { id in
                 var request = client.startRequest(id)
                 request.workflowType = .init(name: client.name)
@@ -46,7 +48,7 @@ final class LimitScenario: Scenario {
     private func work(on task: ScenarioWorker.WorkflowTask) {
         let id = task.workflowExecution?.workflowID ?? ""
         if let earlier = ids.prefix(while: { $0 != id }).first(where: { !ending.contains($0) }) {
-            client.fail("a limit is never exceeded", "\(id) runs before \(earlier) has ended")
+            client.fail(LimitChecker.rule, "\(id) runs before \(earlier) has ended")
         }
         let types = task.events.map(\.eventType)
         guard types.contains(.activityTaskScheduled) else { return worker.complete(task.completion(activities)) }
@@ -82,7 +84,7 @@ final class LimitScenario: Scenario {
             let began = task.startedTime.map { $0.seconds * 1_000 + Int64($0.nanos / 1_000_000) } ?? 0
             // A late answer may bring an attempt that is over, and a node may take back one whose answer it thinks lost.
             if let busy, began < busy.milliseconds, client.isCalm {
-                client.fail("a limit is never exceeded", "two activities run at once")
+                client.fail(LimitChecker.rule, "two activities run at once")
             }
             busy = (task.taskToken, began + ScenarioClient.taskTimeoutMilliseconds)
             client.after(client.random.draw(1...200)) { [unowned self] in complete(task.taskToken) }

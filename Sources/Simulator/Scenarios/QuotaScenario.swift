@@ -29,6 +29,7 @@ enum QuotaScenario {
         script.call(SetNamespaceLimitsRequest(namespace: name, limits: limits))
         var (started, answerCount): ([Temporal.WorkflowExecution], Int) = ([], 0)
         script.run {
+            script.client.declareLimit(quota, of: .quota(namespace: name))
             for id in (1...startCount).map({ "run-\($0)" }) {
                 start(id, script, over: script.client.connect()) { outcome in
                     if case .started(let runID) = outcome { started.append(.init(workflowID: id, runID: runID)) }

@@ -157,8 +157,17 @@ final class ScenarioClient {
         }
     }
 
-    /// The data with which a new namespace goes to any group.
-    var placement: [String: String] { simulation.groups.map { [namespaceGroupKey: "\($0.anyGroup())"] } ?? [:] }
+    /// The data with which a new namespace goes to any group, or to several.
+    var placement: [String: String] { simulation.groups.map { [namespaceGroupKey: $0.anyPlacement()] } ?? [:] }
+
+    /// Some rules of order and time hold only within a shard.
+    func isSpread(_ namespace: String = defaultNamespace) -> Bool {
+        simulation.checker.groups.spread.contains(namespace)
+    }
+
+    func declareLimit(_ count: Int, of subject: LimitChecker.Subject) {
+        simulation.checker.groups.limits.limits[subject] = count
+    }
 
     /// A change of an endpoint waits only a few seconds for a group that cannot take its copy.
     func awaitEndpoints(_ next: @escaping () -> Void) {

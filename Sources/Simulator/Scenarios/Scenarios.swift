@@ -78,6 +78,13 @@ public enum ScenarioKind: Sendable {
     case repair
     /// A batch job and a call repair a failed Swift workflow.
     case swiftRepair
+    /// The only pinned run of a draining version passes its work on to a child, again and again.
+    case drainage
+
+    /// Seeds with spread namespaces play these besides the ordinary ones, and so some of them twice as often.
+    static let acrossShards: [ScenarioKind] = [
+        .drainage, .drainage, .nexus, .limits, .quotas, .schedule, .overlap, .reset, .batch,
+    ]
 
     public static let ordinary: [ScenarioKind] = [
         .nexus,
@@ -88,6 +95,11 @@ public enum ScenarioKind: Sendable {
         .children, .cancellation, .attributes, .cron, .reset, .withStart, .controls, .standaloneEnds, .registry,
         .overlap, .jobs, .stall, .stoppedJob, .completion, .quotas, .move, .repair, .swiftRepair,
     ]
+
+    package init?(named name: Substring) {
+        guard let kind = (Self.ordinary + Self.acrossShards).first(where: { "\($0)" == name }) else { return nil }
+        self = kind
+    }
 
     fileprivate func make(_ client: ScenarioClient) -> any Scenario {
         switch self {
@@ -126,6 +138,7 @@ public enum ScenarioKind: Sendable {
         case .move: Script(client, rule: MoveScenario.rule, write: MoveScenario.write)
         case .swiftRepair: Script(client, rule: SwiftRepairScenario.rule, write: SwiftRepairScenario.write)
         case .repair: Script(client, rule: RepairScenario.rule, write: RepairScenario.write)
+        case .drainage: Script(client, rule: DrainageScenario.rule, write: DrainageScenario.write)
         case .quotas: Script(client, rule: QuotaScenario.rule, write: QuotaScenario.write)
         }
     }

@@ -111,7 +111,9 @@ final class VersionScenario: Scenario {
     private func expectStatus(_ status: Temporal.WorkerDeploymentVersionStatus, then next: @escaping () -> Void) {
         awaitVersions(["b"]) { [unowned self] version in
             let seen = version.workerDeploymentVersionInfo?.status ?? .unspecified
-            if seen != status { client.fail("drainage is exact", "version b is \(seen), not \(status)") }
+            // The home of a spread namespace learns of the last end a moment later.
+            if seen == .draining, status == .drained, client.isSpread() { return false }
+            if seen != status { client.fail(DrainageScenario.rule, "version b is \(seen), not \(status)") }
             return true
         } then: {
             next()

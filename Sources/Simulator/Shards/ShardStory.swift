@@ -1,0 +1,156 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// The stories of a spread namespace. Group 1 has the home and three nodes, and each other group has one node.
+package enum ShardStory: CaseIterable, Sendable, Story {
+    /// A namespace is halved twice in a calm cluster.
+    case halving
+    /// The answers to messages come late, and an operator fetches backups meanwhile.
+    case lateAnswers
+    /// Senders crash before they get the answers to their messages.
+    case lostAnswers
+    /// One such sender stays down for long, and the receiver is halved meanwhile.
+    case absentSender
+    /// Each shard in turn loses all its nodes.
+    case deadShard
+
+    static let isolationRule = "a dead shard stops only its own workflows"
+
+    func play(in simulation: Simulation, _ groups: SimulatedGroups) {
+        groups.wait(for: "the ledgers") { groups.ledgers.allSatisfy { !$0.acknowledged.isEmpty } }
+        let stage = Stage(simulation: simulation, groups: groups)
+        switch self {
+        case .halving: stage.playHalving()
+        case .lateAnswers: stage.playLateAnswers()
+        case .lostAnswers: stage.playLostAnswers()
+        case .absentSender: stage.playAbsentSender()
+        case .deadShard: stage.playDeadShard()
+        }
+    }
+}
+
+extension SimulationOptions {
+    package mutating func play(_ story: ShardStory) {
+        play(GroupStory.move)
+        var groups = GroupProfile()
+        (groups.nodeCount, groups.firstShardCount) = (1, story == .halving ? 1 : 2)
+        (groups.familyPauseMilliseconds, groups.ledgerPauseMilliseconds) = (50, story == .halving ? 100 : nil)
+        if story == .halving {
+            groups.familyLimit = 1
+        } else {
+            clientCount = 0
+            profile?.workers = nil
+        }
+        if story == .lateAnswers { profile?.driftPartsPerMillionMax = GroupProfile.driftPartsPerMillionMax }
+        (groupStory, groupProfile) = (story, groups)
+    }
+
+    /// Scenarios of one kind follow each other in a calm cluster with three shards of one node each.
+    mutating func playAcrossShards(_ kind: ScenarioKind) {
+        playCalmly(kind)
+        var groups = GroupProfile()
+        (groups.nodeCount, groups.firstShardCount, groups.spreadPerMille) = (1, 3, 1_000)
+        groups.ledgerPauseMilliseconds = nil
+        (groupProfile, nodeCount, recoverySeconds) = (groups, 1, 30)
+    }
+}
+
+private struct Stage {
+    let simulation: Simulation
+    let groups: SimulatedGroups
+
+    private var messages: MessageChecker { simulation.checker.groups.messages }
+
+    private func machines(of group: GroupID) -> [SimulatedMember] {
+        simulation.active.filter { groups.group(of: $0) == group }
+    }
+
+    private func awaitFamilies(_ count: Int) {
+        for _ in 0..<count {
+            let before = groups.families?.endedCount
+            groups.wait(for: "a family", rule: Families.rule) { groups.families?.endedCount != before }
+        }
+    }
+
+    func playHalving() {
+        groups.addSpares(2)
+        var source = GroupID.firstWorkflows
+        for _ in 0..<2 {
+            source = groups.halve(source) ?? source
+            groups.settle()
+            awaitFamilies(2)
+        }
+        for ledger in groups.ledgers { ledger.checkPauses() }
+    }
+
+    func playLateAnswers() {
+        messages.onCrossing = { sender, receiver in
+            guard simulation.random.chance(perMille: 500) else { return }
+            simulation.cut(for: .milliseconds(300), machines(of: receiver), machines(of: sender), bothWays: false)
+        }
+        // Operators fetch backups only while faults last.
+        simulation.isRough = true
+        for _ in 0..<2 {
+            simulation.pass(.milliseconds(simulation.random.draw(1...500)))
+            groups.disasters.backUp()
+            awaitFamilies(2)
+        }
+        (simulation.isRough, messages.onCrossing) = (false, { _, _ in })
+    }
+
+    func playLostAnswers() {
+        messages.onCrossing = { sender, _ in
+            if simulation.random.chance(perMille: 300) { crashLeader(of: sender, for: .milliseconds(200)) }
+        }
+        awaitFamilies(4)
+        messages.onCrossing = { _, _ in }
+    }
+
+    func playAbsentSender() {
+        groups.addSpares(1)
+        var hasCrashed = false
+        messages.onCrossing = { sender, _ in
+            guard sender != .firstWorkflows, !hasCrashed else { return }
+            hasCrashed = true
+            crashLeader(of: sender, for: .seconds(25))
+        }
+        groups.wait(for: "a message to the home") { hasCrashed }
+        groups.halve(.firstWorkflows)
+        groups.settle()
+        awaitFamilies(1)
+    }
+
+    private func crashLeader(of group: GroupID, for duration: Nanoseconds) {
+        simulation.world.schedule(after: 0) {
+            guard let leader = simulation.leader(of: group) else { return }
+            leader.end(silently: false, losesUnsynced: false)
+            simulation.startAgain(leader, after: duration)
+        }
+    }
+
+    func playDeadShard() {
+        let truth = simulation.checker.groups
+        for dead in truth.owners(of: defaultNamespace) {
+            let ids = (0..<64).map { "survivor-\(dead)-\($0)" }.filter {
+                truth.owner(of: defaultNamespace, hash: StableHash.workflow($0, in: defaultNamespace)) != dead
+            }
+            let lost = machines(of: dead)
+            for machine in lost { machine.end(silently: false, losesUnsynced: false) }
+            simulation.pass(.seconds(5))
+            let script = Script(simulation.operators.client(named: "survivor-\(dead)"), rule: ShardStory.isolationRule)
+            { script in
+                script.serveWorkflows { _ in [.completeWorkflowExecutionCommandAttributes(.init())] }
+                for id in ids.prefix(3) {
+                    script.call(script.client.startRequest(id))
+                    script.wait(for: id, toBe: .completed)
+                }
+            }
+            simulation.operators.loop.deliver(script.begin)
+            groups.wait(for: "workflows without group \(dead)", rule: ShardStory.isolationRule) {
+                script.client.goal == nil
+            }
+            for machine in lost { machine.start() }
+            groups.settle()
+        }
+    }
+}

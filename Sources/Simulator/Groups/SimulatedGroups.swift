@@ -88,7 +88,9 @@ final class SimulatedGroups {
         let aborted = membership.groups.filter { $0.phase == .aborted }
         statistics.addedGroups = membership.groups.count { !$0.isSplit }
         statistics.splits = membership.groups.count { $0.isSplit && $0.exists }
-        statistics.halvings = membership.groups.count { $0.halves && $0.exists }
+        statistics.halvings = membership.groups.count {
+            $0.exists && truth.moving[$0.groupID]?.first?.keptHashRange.isWhole == false
+        }
         statistics.families = families?.endedCount ?? 0
         statistics.abortedSplits = aborted.count
         statistics.thawedSplits = aborted.count { truth.hasFrozen($0.groupID) }

@@ -74,7 +74,9 @@ public struct InjectedBug: Sendable {
         .addNode: 4, .removeNode: 4, .kill: 2, .isolate: 2, .transferLeader: 2, .powerLoss: 1,
     ]
 
-    public static let all = ofNodes + ofCommands + ofOperations + ofFailovers + ofFounding + ofGroups + ofGroupFailovers
+    public static let all: [InjectedBug] = [
+        ofNodes, ofCommands, ofOperations, ofFailovers, ofFounding, ofGroups, ofGroupFailovers, ofShards,
+    ].flatMap { $0 }
 
     private static let ofNodes: [InjectedBug] = [
         // The core.

@@ -85,7 +85,7 @@ final class GroupChecker {
             let shard = now[run.state.namespace] ?? before[run.state.namespace]
             if shard?.range.contains(run.workflowHash) == true {
                 changed.append(run)
-            } else if shard == nil || !run.state.isDeleted {
+            } else {
                 checker.fail(
                     Self.freezeRule, "group \(entry.group), index \(index): \(run.request.workflowID), run \(run.id)")
             }

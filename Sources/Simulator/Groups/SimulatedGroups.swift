@@ -261,7 +261,7 @@ final class SimulatedGroups {
     @discardableResult
     func split(_ names: [String]) -> GroupID? {
         wait(for: "the namespaces") { names.allSatisfy { truth.owner(of: $0) != nil } }
-        return names.first.flatMap(truth.owner).flatMap { insist(on: splitting(names, of: $0)) }
+        return names.first.flatMap { truth.owner(of: $0) }.flatMap { insist(on: splitting(names, of: $0)) }
     }
 
     /// Returns when the halving of this group's shard of `default` is planned.

@@ -1,0 +1,28 @@
+import XCTest
+
+@_spi(Injected) @testable import RaftoralSimulator
+
+final class ShardStoryTests: XCTestCase {
+    /// `InjectedBugTests` plays the same stories with their bugs.
+    func testEveryStoryPassesWithoutItsBug() {
+        for story in ShardStory.allCases {
+            var options = SimulationOptions(seed: 1)
+            options.play(story)
+            let outcome = simulate(options)
+            XCTAssertNil(outcome.violation, "\(story)")
+            XCTAssertGreaterThan(outcome.statistics.crossings, 0, "\(story)")
+            if story == .lateAnswers { XCTAssertEqual(outcome.statistics.restores, 1) }
+        }
+    }
+
+    func testEveryScenarioEndsInASpreadNamespace() {
+        for kind in ScenarioKind.ordinary + [.drainage] {
+            var options = SimulationOptions(seed: 1)
+            options.faultSeconds = 2
+            options.playAcrossShards(kind)
+            let outcome = simulate(options)
+            XCTAssertNil(outcome.violation, "\(kind)")
+            XCTAssertGreaterThan(outcome.statistics.scenarios, 1, "\(kind)")
+        }
+    }
+}

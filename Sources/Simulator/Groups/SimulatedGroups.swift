@@ -150,8 +150,10 @@ final class SimulatedGroups {
         guard freeSpares.count >= profile.nodeCount else { return }
         if random.chance(perMille: profile.addPerMille) { return ask(addition()) }
         let source = random.chance(perMille: 700) ? anyOwner() : anyGroup()
-        let names = truth.namespaces(of: source).filter { random.chance(perMille: $0 == defaultNamespace ? 800 : 500) }
-        if !names.isEmpty { ask(splitting(names, of: source, halves: drawsSpread())) }
+        var names = truth.namespaces(of: source).filter { random.chance(perMille: $0 == defaultNamespace ? 800 : 500) }
+        let halves = drawsSpread()
+        if halves { names.removeAll { $0.hasPrefix(MoveScenario.namespacePrefix) } }
+        if !names.isEmpty { ask(splitting(names, of: source, halves: halves)) }
     }
 
     private func addition() -> AddGroupRequest {

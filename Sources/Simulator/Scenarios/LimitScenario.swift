@@ -10,6 +10,8 @@ final class LimitScenario: Scenario {
     let client: ScenarioClient
     private let worker: ScenarioWorker
     private let ids: [String]
+    /// Across shards, the runs may begin in any order.
+    private var order: [String] = []
     /// The runs whose completions the worker has sent.
     private var ending: Set<String> = []
     /// The attempt that a worker has, with its deadline by the cluster's time.
@@ -47,7 +49,10 @@ final class LimitScenario: Scenario {
 
     private func work(on task: ScenarioWorker.WorkflowTask) {
         let id = task.workflowExecution?.workflowID ?? ""
-        if let earlier = ids.prefix(while: { $0 != id }).first(where: { !ending.contains($0) }) {
+        if !order.contains(id) { order.append(id) }
+        if let earlier = (client.isSpread() ? order : ids).prefix(while: { $0 != id }).first(where: {
+            !ending.contains($0)
+        }) {
             client.fail(LimitChecker.rule, "\(id) runs before \(earlier) has ended")
         }
         let types = task.events.map(\.eventType)
@@ -58,7 +63,7 @@ final class LimitScenario: Scenario {
         ending.insert(id)
         client.expect("what waits for a limit begins when it may", "the run after \(id)")
         worker.complete(task.completion([.completeWorkflowExecutionCommandAttributes(.init())])) { [unowned self] in
-            guard id == ids.last, !isEnding else { return }
+            guard id == order.last, order.count == ids.count, !isEnding else { return }
             isEnding = true
             client.terminate(id) { [unowned self] in setLimits(removes: true) { [unowned self] in client.finish() } }
         }

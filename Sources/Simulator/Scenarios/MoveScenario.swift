@@ -20,6 +20,13 @@ final class MoveScenario {
 
     private var query: String { "WorkflowType = '\(name)'" }
 
+    /// Runs cannot move out of or into a spread namespace, so the operator does not halve those with this prefix.
+    static let namespacePrefix = "\(ScenarioKind.move)-"
+
+    private var source: String {
+        script.client.simulation.groups?.profile.spreadPerMille ?? 0 > 0 ? name + "-source" : defaultNamespace
+    }
+
     private init(_ script: Script) { (self.script, name) = (script, script.name) }
 
     static func write(_ script: Script) {
@@ -34,7 +41,8 @@ final class MoveScenario {
 
     private func leave() {
         var start = script.client.startRequest(name)
-        start.workflowType = .init(name: name)
+        (start.namespace, start.workflowType, script.namespace) = (source, .init(name: name), source)
+        if source != defaultNamespace { register(source) }
         script.call(start)
         script.serveWorkflows(decide)
         script.wait(for: name + "-late", toBe: .running)
@@ -46,14 +54,15 @@ final class MoveScenario {
         hold(name + "-late")
         export(as: .fenced) { self.fenced = $0 }
         // A cluster has each run id once, so the originals have to go first.
-        script.call(ResolveHeldRunsRequest(runs: [self.held(""), self.held("-late")], deletes: true))
+        script.call(
+            ResolveHeldRunsRequest(namespace: self.source, runs: [self.held(""), self.held("-late")], deletes: true))
         let early = { Temporal.WorkflowExecution(workflowID: self.name + "-early", runID: self.held("-early").runID) }
         script.call(
-            Temporal.DeleteWorkflowExecutionRequest(namespace: "default", workflowExecution: early()),
+            Temporal.DeleteWorkflowExecutionRequest(namespace: self.source, workflowExecution: early()),
             repeated: .notFound)
         // The child stays until it has tried once more to report its end.
         script.wait(for: "the deletion of the ended child") { [self] report in
-            let request = Temporal.DescribeWorkflowExecutionRequest(namespace: "default", execution: early())
+            let request = Temporal.DescribeWorkflowExecutionRequest(namespace: self.source, execution: early())
             script.client.send(request, tolerating: .notFound) { report($0 == nil) }
         }
     }
@@ -151,10 +160,12 @@ final class MoveScenario {
             workflowID: name + suffix, runID: saved.first { $0.workflowID == name + suffix }?.runID ?? "", stage: stage)
     }
 
-    private func hold(_ id: String) { script.call(HoldRunRequest(query: self.query, workflowID: id, isForced: true)) }
+    private func hold(_ id: String) {
+        script.call(HoldRunRequest(namespace: self.source, query: self.query, workflowID: id, isForced: true))
+    }
 
     private func export(as stage: HoldStage, _ take: @escaping ([TransferredRun]) -> Void) {
-        var (request, runs) = (ExportRunsRequest(query: query), [TransferredRun]())
+        var (request, runs) = (ExportRunsRequest(namespace: source, query: query), [TransferredRun]())
         script.wait(for: "the export", asking: request) { page in
             for var run in page.runs {
                 run.stage = stage
@@ -166,13 +177,17 @@ final class MoveScenario {
         }
     }
 
-    private func begin(in namespace: String) {
+    private func register(_ namespace: String) {
         script.call(
             Temporal.RegisterNamespaceRequest(
                 namespace: namespace, workflowExecutionRetentionPeriod: Script.forever,
-                data: self.script.client.placement),
+                data: self.script.client.simulation.groups.map { [namespaceGroupKey: "\($0.anyGroup())"] } ?? [:]),
             repeated: .alreadyExists)
-        script.call(BeginImportRequest(namespace: namespace, source: "default", closesNamespace: true)) { [self] in
+    }
+
+    private func begin(in namespace: String) {
+        register(namespace)
+        script.call(BeginImportRequest(namespace: namespace, source: self.source, closesNamespace: true)) { [self] in
             (record, script.namespace) = ($0, namespace)
         }
     }

@@ -48,7 +48,7 @@ extension ExecutionCommand.MarkRun: TransferCommand {
 
 extension ExecutionCommand.HoldRun: TransferCommand {
     var runTarget: Target { Target(execution) }
-    func receivers(from run: Execution) -> [RunName] { [.index(run.state.parent?.run ?? 0)] }
+    func receivers(from run: Execution) -> [RunName] { [.index(run.localParent)] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.running(execution)
@@ -72,7 +72,7 @@ extension ExecutionCommand.HoldRun: TransferCommand {
             return "has a task at a worker"
         }
         // No export has the messages of an ended run.
-        let messages = engine.lookUp(.index(run.state.parent?.run ?? 0))?.outbox.messages ?? []
+        let messages = engine.lookUp(.index(run.localParent))?.outbox.messages ?? []
         let isClosing = messages.contains { if case .parentClosed = $0.content { true } else { false } }
         return isClosing ? "has a parent that is applying its close policies" : nil
     }

@@ -97,10 +97,7 @@ package struct ChildPart: RunPart {
     ) {
         guard run.isRunning, let index = childIndex(ofEvent: initiatedID) else { return }
         run.state.children[index].execution.runID = runID
-        run.record(
-            .childWorkflowExecutionStarted(
-                namespace: run.namespaceName, initiatedEventID: initiatedID, workflowExecution: open[index].execution,
-                workflowType: child.workflowType, header: child.header), &change)
+        run.record(child.startedEvent(runID: runID, initiatedID, in: run.namespaceName), &change)
     }
 
     /// Another shard has answered the start. The parent may have been reset or have ended meanwhile.
@@ -199,6 +196,12 @@ package struct ChildPart: RunPart {
 }
 
 extension Temporal.StartChildWorkflowExecutionCommandAttributes {
+    func startedEvent(runID: String, _ initiatedID: Int64, in namespace: String) -> EventAttributes {
+        .childWorkflowExecutionStarted(
+            namespace: namespace, initiatedEventID: initiatedID,
+            workflowExecution: .init(workflowID: workflowID, runID: runID), workflowType: workflowType, header: header)
+    }
+
     /// The same start as a client asks for it.
     var request: Temporal.StartWorkflowExecutionRequest {
         .init(

@@ -22,7 +22,12 @@ package struct Deliveries {
             guard let sender = engine.cache[index], let message = sender.state.outbox.first else { continue }
             // The caller of a Nexus operation may be in another namespace. Its own entry delivers its messages.
             if sender.namespace !== engine.scope { continue }
-            if engine.scope.isSpread, !sender.isHeld, !change.injectedBugs.deliversRemoteLocally {
+            if engine.scope.isSpread, !sender.isHeld {
+                if change.injectedBugs.deliversRemoteLocally, sender.outbox.foreignHash(of: message.content) != nil {
+                    engine.update(sender, &change) { run, _ in run.outbox.removeFirst() }
+                    report(MessageAnswer(outcome: .notFound), to: message, of: sender, &change)
+                    continue
+                }
                 // A long outbox is searched once, and not again for each of its messages.
                 let unseen = sender.outbox.messages.prefix(index == separated ? 1 : .max)
                 separated = index
@@ -221,14 +226,16 @@ package struct Deliveries {
     func report(_ answer: MessageAnswer, to message: OutgoingMessage, of sender: Execution, _ change: inout Change) {
         if case .startChild(let child)? = message.content, answer.outcome == .done {
             engine.update(sender, &change) { $0.children.didStart(answer.runID, child, message.initiatedEventID, &$1) }
-        } else if sender.isRunning, let event = event(for: answer.outcome, of: message) {
+        } else if sender.isRunning, let event = event(for: answer, to: message) {
             engine.update(sender, &change) { $0.record(event, &$1) }
         }
     }
 
-    private func event(for outcome: MessageOutcome, of message: OutgoingMessage) -> EventAttributes? {
-        let (namespace, initiatedID) = (engine.scope.name, message.initiatedEventID)
+    func event(for answer: MessageAnswer, to message: OutgoingMessage) -> EventAttributes? {
+        let (namespace, initiatedID, outcome) = (engine.scope.name, message.initiatedEventID, answer.outcome)
         return switch message.content {
+        case .startChild(let child) where outcome == .done:
+            child.startedEvent(runID: answer.runID, initiatedID, in: namespace)
         case .startChild(let child):
             .startChildWorkflowExecutionFailed(
                 namespace: namespace, workflowID: child.workflowID, workflowType: child.workflowType,

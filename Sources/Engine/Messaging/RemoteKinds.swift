@@ -59,7 +59,7 @@ extension Deliveries {
         case .scheduleReport(let report):
             engine.scheduler?.didHear(report, in: engine.scope.number, at: change.now)
             engine.changedIndex = change.index
-        case .adoption(let adoption): return engine.resets.act(on: adoption, by: remote.sender.run, &change)
+        case .adoption(let adoption): return engine.resets.act(on: adoption, by: remote.sender, &change)
         case .loan: break
         case .completion, nil: break
         }
@@ -70,6 +70,10 @@ extension Deliveries {
     func conclude(
         _ remote: RemoteMessage, at place: Int, of sender: Execution, _ answer: MessageAnswer, _ change: inout Change
     ) {
+        // The history of an ended run is complete. It keeps the event all the same, or a reset would send the message again.
+        if !sender.isRunning, !remote.onlyFindsChild, let event = event(for: answer, to: remote.message) {
+            engine.update(sender, &change) { $0.buffer(event, $1) }
+        }
         switch remote.message.content {
         case .startChild(let child):
             engine.update(sender, &change) {

@@ -115,19 +115,20 @@ extension Resets {
     }
 
     /// One step of an adoption by a parent in another shard.
-    func act(on adoption: Adoption, by parent: LogIndex, _ change: inout Change) -> MessageAnswer {
+    func act(on adoption: Adoption, by parent: ParentExecution, _ change: inout Change) -> MessageAnswer {
         let child = adoption.child
         switch lastRun(
             of: child.execution, from: adoption.runID, in: engine.scope, followsIndexes: false, engine.lookUp)
         {
-        case .found(let last):
-            link(last, to: parent, initiatedBy: child.initiatedEventID, &change)
+        case .found(let last)
+        where last.state.parent?.execution.workflowID.isExactly(parent.execution.workflowID) == true:
+            link(last, to: parent.run, initiatedBy: child.initiatedEventID, &change)
             return MessageAnswer(outcome: .done)
         case .unread(let runID) where adoption.importedCount < Self.importedRunCountMax:
             let isImported = engine.lookUp(workflowID: "", runID: adoption.runID)?.hold.isImported == true
             return MessageAnswer(
                 outcome: .continued, runID: runID, importedCount: adoption.importedCount + (isImported ? 1 : 0))
-        case .unread, .gone: return MessageAnswer(outcome: .notFound)
+        case .found, .unread, .gone: return MessageAnswer(outcome: .notFound)
         }
     }
 
@@ -150,14 +151,15 @@ extension ResetPart {
     /// The children from before event `finishID` whose ends the history does not have, or the repair drops.
     package func openChildren(before finishID: Int64, _ repair: Repair?) -> [Temporal.WorkflowExecution] {
         var (started, ended): ([(initiatedID: Int64, child: Temporal.WorkflowExecution?)], Set<Int64>) = ([], [])
-        for id in 1...run.history.count {
-            let event = run.history[id]
+        func note(_ event: EventAttributes?) {
             if case .childWorkflowExecutionStartedEventAttributes(let child)? = event, child.initiatedEventID < finishID
             {
                 started.append((child.initiatedEventID, child.workflowExecution))
             }
             if let initiatedID = event?.endedChild { ended.insert(initiatedID) }
         }
+        for id in 1...run.history.count { note(run.history[id]) }
+        run.outbox.lateAnswers.forEach(note)
         ended.subtract(repair?.retriedEventIDs ?? [])
         return started.compactMap { ended.contains($0.initiatedID) ? nil : $0.child }
     }

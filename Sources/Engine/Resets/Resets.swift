@@ -76,6 +76,7 @@ struct Resets {
         return engine.update(run, &change) { run, change in
             if !run.isSwiftWorkflow { run.reset.failTask(at: point, of: base, request.reason, change) }
             reapplyEvents(of: chain, from: finishID, to: run, reset, change)
+            for answer in base.outbox.lateAnswers { run.reset.reapply(answer: answer, change) }
             if run.isSwiftWorkflow { run.swift.cancelWaitTimers(change) }
             for (event, links) in optionEvents { run.append(event, change, links: links) }
             run.reportToRemoteSchedule()

@@ -45,6 +45,7 @@ struct Strays {
         engine.namespaces.changed.insert(namespace.number)
         engine.changedIndex = change.index
         if range.first != former.first { engine.droppedRows.recentEnds.append(namespace.number) }
+        if engine.injectedBugs.dropsAnswersInSplit { engine.answers.removeAll { $0.namespace == namespace.number } }
         let functions = engine.cache.unorderedRuns.filter {
             $0.isSwiftWorkflow && $0.isRunning && $0.namespace === namespace && $0.isStray
         }

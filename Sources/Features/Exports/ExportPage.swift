@@ -150,7 +150,7 @@ final class ExportPage {
             // `DescribeWorkflowExecution` leaves out large details, which the next attempts need.
             if run.isRunning { description.pendingActivities = run.activities.open.map(\.info) }
             result.description = description.encoded()
-            for event in run.state.bufferedEvents {
+            for event in run.state.bufferedEvents where run.isRunning {
                 result.bufferedEvents.appendField(HistoryField.events, event.encoded())
             }
             let byteCount = result.description.count + result.bufferedEvents.count

@@ -38,7 +38,8 @@ struct StateChecksums: Sendable {
             guard try database.hasTable(table.name) else { continue }
             // A sum does not depend on the order of the rows.
             try database.each("SELECT * FROM \(rows)", []) { table.checksum &+= UInt64($0.checksum) }
-            result.tables.append(table)
+            // A replica that was restored without answers has no such table, and another one may have an empty one.
+            if table.name != "message_answers" || table.checksum != 0 { result.tables.append(table) }
         }
         try addRuns(to: &result, database)
         return result

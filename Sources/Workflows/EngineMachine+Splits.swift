@@ -17,7 +17,8 @@ extension EngineMachine {
     package var ownedNamespaces: [NamespacePlace] {
         guard !engine.awaitsCommit else { return [] }
         return engine.namespaces.held.map {
-            NamespacePlace(name: $0.name, number: $0.number, id: $0.record.id, hashRange: $0.range)
+            NamespacePlace(
+                name: $0.name, number: $0.number, id: $0.record.id, hashRange: $0.range, hasStrays: $0.hasStrays)
         }
     }
 

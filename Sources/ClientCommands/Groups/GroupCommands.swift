@@ -91,6 +91,9 @@ package struct GroupCommand: ParsableCommand {
             if new.noWait { return client.report(view, begun) }
             Console.error(begun.escapingControls())
             try await GroupWatch(client: client, group: plan.groupID).waitUntilServing()
+            for side in [GroupID(group), plan.groupID] where !halve.isEmpty {
+                await GroupWatch(client: client, group: side).waitUntilStraysAreGone()
+            }
             client.report(view, "moved \(move)")
         }
     }

@@ -33,9 +33,32 @@ struct GroupWatch {
             await client.pause(.milliseconds(200))
         }
     }
+
+    /// The split has succeeded already, so a group that is silent for --timeout only ends the wait.
+    func waitUntilStraysAreGone() async {
+        let (clock, patience) = (client.environment.clock, Nanoseconds.seconds(client.options.timeout))
+        var (showAt, deadline) = (clock.now, clock.now + patience)
+        while clock.now < deadline {
+            let summary = (try? await client.call(ListGroupsRequest(groupID: group)))?.groups.first
+            // The new group shows no namespace until it has ended the split.
+            if let summary, summary.leaderNodeID != .none, !summary.namespaces.isEmpty {
+                guard summary.hasStrays else { return }
+                deadline = clock.now + patience
+                if clock.now >= showAt {
+                    showAt = clock.now + .seconds(10)
+                    Console.error(
+                        "group \(group): \(summary.state), \(ByteSize.text(Int64(clamping: summary.storedByteCount))) stored"
+                    )
+                }
+            }
+            await client.pause(.milliseconds(200))
+        }
+    }
 }
 
 extension GroupSummary {
+    fileprivate var hasStrays: Bool { namespaces.contains { $0.hasStrays } }
+
     var state: String {
         switch phase {
         case .aborted: return "aborted"
@@ -45,7 +68,7 @@ extension GroupSummary {
             if split.isFrozen { return "switching" }
             let share = min(1, Double(split.copiedByteCount) / Double(max(1, split.byteCount)))
             return "copying, \(Int(share * 100)) %, \(split.caughtUpNodeIDs.count) of \(nodeIDs.count) nodes caught up"
-        default: return leaderNodeID == .none ? "no leader" : "serving"
+        default: return leaderNodeID == .none ? "no leader" : hasStrays ? "serving, deleting the other half" : "serving"
         }
     }
 }

@@ -682,7 +682,7 @@ void   raftoral__describe_group_response__free_unpacked
   assert(message->base.descriptor == &raftoral__describe_group_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__namespace_place__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__namespace_place__field_descriptors[6] =
 {
   {
     "name",
@@ -744,8 +744,21 @@ static const ProtobufCFieldDescriptor raftoral__namespace_place__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "has_strays",
+    301,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespacePlace, has_strays),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__namespace_place__field_indices_by_name[] = {
+  5,   /* field[5] = has_strays */
   3,   /* field[3] = hash_range */
   2,   /* field[2] = id */
   4,   /* field[4] = kept_hash_range */
@@ -756,7 +769,7 @@ static const ProtobufCIntRange raftoral__namespace_place__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 300, 4 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__namespace_place__descriptor =
 {
@@ -766,7 +779,7 @@ const ProtobufCMessageDescriptor raftoral__namespace_place__descriptor =
   "Raftoral__NamespacePlace",
   "raftoral",
   sizeof(Raftoral__NamespacePlace),
-  5,
+  6,
   raftoral__namespace_place__field_descriptors,
   raftoral__namespace_place__field_indices_by_name,
   2,  raftoral__namespace_place__number_ranges,

@@ -53,13 +53,16 @@ public struct NamespacePlace: WireMessage {
     public var hashRange: HashRange
     /// In the plan of a halving: the lower half, which stays. Otherwise 0.
     public var keptHashRange: HashRange
+    /// The group is still deleting the runs that a halving has given to another.
+    public var hasStrays: Bool
 
-    public init(name: String = "", number: UInt32 = 0, id: String = "", hashRange: HashRange = 0, keptHashRange: HashRange = 0) {
+    public init(name: String = "", number: UInt32 = 0, id: String = "", hashRange: HashRange = 0, keptHashRange: HashRange = 0, hasStrays: Bool = false) {
         self.name = name
         self.number = number
         self.id = id
         self.hashRange = hashRange
         self.keptHashRange = keptHashRange
+        self.hasStrays = hasStrays
     }
 }
 
@@ -82,11 +85,13 @@ extension NamespacePlace: ProtobufMessage {
             number: raw.pointee.number,
             id: try FieldReader.text(raw.pointee.id, "raftoral.NamespacePlace.id"),
             hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.NamespacePlace.hash_range"),
-            keptHashRange: try FieldReader.identifier(raw.pointee.kept_hash_range, "raftoral.NamespacePlace.kept_hash_range"))
+            keptHashRange: try FieldReader.identifier(raw.pointee.kept_hash_range, "raftoral.NamespacePlace.kept_hash_range"),
+            hasStrays: raw.pointee.has_strays != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.hasStrays { writer.varint(301, self.hasStrays ? 1 : 0) }
         if self.keptHashRange.rawValue != 0 { writer.varint(300, UInt64(truncatingIfNeeded: self.keptHashRange.rawValue)) }
         if self.hashRange.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.hashRange.rawValue)) }
         if !self.id.isEmpty { writer.text(3, self.id) }

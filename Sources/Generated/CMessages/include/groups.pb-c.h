@@ -78,10 +78,14 @@ struct  Raftoral__NamespacePlace
    * in the plan of a halving: the lower half, which stays. Otherwise 0
    */
   uint64_t kept_hash_range;
+  /*
+   * the group is still deleting the runs that a halving has given to another
+   */
+  protobuf_c_boolean has_strays;
 };
 #define RAFTORAL__NAMESPACE_PLACE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__namespace_place__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 /*

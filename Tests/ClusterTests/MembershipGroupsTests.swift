@@ -61,6 +61,24 @@ final class MembershipGroupsTests: XCTestCase {
         machine = MembershipMachine(changed)
     }
 
+    func test_aNamespaceHasABoundedNumberOfShardsAlsoWithOpenPlans() throws {
+        let places = HashRange.parts(HashRange.shardCountMax - 1).map {
+            NamespacePlace(name: "shop", number: 3, hashRange: $0)
+        }
+        func halve(_ source: GroupID, on node: NodeID) -> MembershipCommand {
+            .planSplit(
+                .init(
+                    sourceGroupID: source, founders: [node],
+                    namespaces: [places[Int(source.rawValue) - 1]].compactMap(\.halved)))
+        }
+        edit {
+            $0.claims = places.enumerated().map { NamespaceClaims(groupID: GroupID(UInt64($0 + 1)), namespaces: [$1]) }
+        }
+        apply(add([2]), halve(1, on: 3))
+        assertRefused(halve(2, on: 4), "has 64 shards")
+        apply(decide(3, commits: false), halve(2, on: 4))
+    }
+
     func test_aRepeatedRequestGetsTheSameGroup() {
         for _ in 0..<2 {
             XCTAssertEqual(machine.apply(add([3, 2], request: "a")), .group(2))

@@ -81,13 +81,15 @@ final class TestGroup: Group {
 
     /// Continues with what the store has. The entries after that are applied again, and nobody waits for them.
     /// - Parameter group: the new group of a split, which the store then belongs to.
-    func restart(as group: GroupID? = nil) throws {
+    /// - Parameter edit: changes the store before the machine loads it.
+    func restart(as group: GroupID? = nil, edit: (StateDatabase) throws -> Void = { _ in }) throws {
         id = group ?? id
         send()
         store.close {}
         while work.step() {}
         file = try Self.openStore(node, work)
         let stored = try XCTUnwrap(try file.load())
+        try edit(stored.database)
         machine = EngineMachine(group: id, features: [], limits: node.limits.workflow)
         machine.take(try machine.preparation(stored))
         (appliedIndex, lookedAheadCount) = (stored.head.metadata.index, 0)

@@ -1,0 +1,50 @@
+"""Halved namespaces in backups, and in groups that return to a cluster."""
+
+import json
+
+import pytest
+from groups import Groups
+from nodes import wait_for
+from test_groups_backup import bring, restore_all, start, workflows
+
+pytestmark = pytest.mark.long
+
+IDS = [f"run-{number:02}" for number in range(16)]
+
+
+def shards(groups, namespace):
+    """The first hash and the share of each group."""
+    listed = json.loads(groups.command("group", "list", "-o", "json"))["groups"]
+    return {each["groupID"]: (int(s["firstHash"], 16) / 2**64, s["fraction"]) for each in listed for s in each["shards"] if s["namespace"] == namespace}
+
+
+def test_a_namespace_is_halved_twice_and_restored(processes):
+    groups = Groups(processes)
+    start(groups.entry, "default", *IDS)
+    groups.halve(groups.halve(1, "default"), "default")
+    assert "default (50-75%)" in groups.command("group", "list")
+    groups.command("backup", "--out", "all")
+    processes.end_all()
+    restored = Groups(processes, nodes=restore_all(processes, "all"))
+    assert workflows(restored.entry, "default") == IDS
+    assert shards(restored, "default") == {1: (0, 0.5), 2: (0.5, 0.25), 3: (0.75, 0.25)}
+
+
+@pytest.mark.parametrize("lost", [1, 2])
+def test_each_hash_keeps_one_owner_when_a_half_is_lost(processes, lost):
+    groups = Groups(processes)
+    start(groups.entry, "default", *IDS)
+    groups.command("backup", "--out", "early")
+    groups.command("namespace", "create", "shop")
+    spare = groups.spares(1)[0]
+    groups.halve(1, "default", "shop")
+    wait_for("group 0 has three voters", lambda: sum(replica.voter for replica in spare.group(0).replicas) == 3)
+    groups[lost][0].end()
+    words = ("restore", "--from", "early") if lost == 1 else ("cluster", "recover", "--empty-group", 2)
+    bring(processes, *words, "--join", spare.address, "--yes")
+    missing = set(IDS) - set(workflows(spare, "default"))
+    assert not missing if lost == 1 else 0 < len(missing) < len(IDS)
+    for namespace, ids in [("default", missing), ("shop", IDS)]:
+        start(spare, namespace, *ids)
+        assert workflows(spare, namespace) == IDS
+        assert shards(groups, namespace) == {1: (0, 0.5), 2: (0.5, 0.5)}

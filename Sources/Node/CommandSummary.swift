@@ -110,7 +110,7 @@ package struct CommandSummary {
         case .endBatch(let command): concerns(command.jobID)
         case .split(let command): (namespace, target) = ("", "group \(command.plan)")
         case .endSplit(let command): (namespace, target) = ("", "group \(command.plan)")
-        case .limitNamespace, .expireRuns, .copySettings: concerns(namespace)
+        case .limitNamespace, .expireRuns, .dropStrays, .copySettings: concerns(namespace)
         case .registerNamespace(let command):
             concerns(command.record.name)
             namespace = target

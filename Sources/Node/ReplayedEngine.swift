@@ -8,5 +8,7 @@ extension EngineMachine: ReplayedMachine {
     package func evict() { engine.evict { _ in true } }
 
     package var proposers: [NodeID] { engine.proposals.stored.map(\.0) }
-    package var highestGroup: GroupID { engine.namespaces.stubs.all.map(\.groupID).max() ?? .firstWorkflows }
+    package var highestGroup: GroupID {
+        engine.namespaces.stubs.all.flatMap { $0.shardGroupIDs + [$0.groupID] }.max() ?? .firstWorkflows
+    }
 }

@@ -26,6 +26,10 @@ extension EngineMachine {
         engine.obstacle(toMoving: namespaces.map(\.bareRecord))
     }
 
+    package func replaceLostShards(_ shards: [NamespacePlace], of group: GroupID, at index: LogIndex) {
+        engine.replaceLostShards(shards.map(\.bareRecord), of: group, at: index)
+    }
+
     package func payload(for entry: SplitEntry) -> [UInt8] {
         let command: ExecutionCommand =
             switch entry {

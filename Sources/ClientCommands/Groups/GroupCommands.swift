@@ -73,7 +73,7 @@ package struct GroupCommand: ParsableCommand {
         func validate() throws {
             guard namespace.isEmpty == halve.isEmpty else { return }
             throw ValidationError(
-                "Name either the namespaces to move with --namespace, or those to halve with --halve.")
+                "Name the namespaces either with --namespace, to move them, or with --halve.")
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {

@@ -50,6 +50,8 @@ package protocol StateMachine: AnyObject {
     func begin(level: UInt32, milliseconds: Int64, random: inout SeededRandom)
     /// A restore or a recovery continues from this state at `index`. The old cluster may have applied further entries.
     func didRewind(to index: LogIndex)
+    /// A recovery continues from this state as `group`, which had these parts of spread namespaces. Those that it lacks begin empty.
+    func replaceLostShards(_ shards: [NamespacePlace], of group: GroupID, at index: LogIndex)
     /// Nil if the group has never taken part in a split.
     var split: SplitState? { get }
     /// By number. On the old side of a split it includes the frozen ones. The new side has none before the commit.
@@ -90,6 +92,7 @@ extension StateMachine {
     package var fence: FenceState { FenceState() }
     package func didRewind(to index: LogIndex) {}
     package var split: SplitState? { nil }
+    package func replaceLostShards(_: [NamespacePlace], of _: GroupID, at _: LogIndex) {}
     package var ownedNamespaces: [NamespacePlace] { [] }
     package func obstacle(toMoving namespaces: [NamespacePlace]) -> String? { nil }
     package func payload(for entry: SplitEntry) -> [UInt8] { [] }

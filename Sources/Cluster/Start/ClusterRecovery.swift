@@ -110,7 +110,7 @@ public final class ClusterRecovery {
                         term: max(group.last.term, group.hardState.term) + 1),
                     digest: group.digest,
                     machine: group.group == .membership ? MembershipMachine(state) : group.machine)
-            })
+            }, laterMembership: state)
         try await cluster.write(to: next, schema: schema, disk: disk, work: work, limits: limits)
         try onStorage { () throws(StorageError) in try dataDirectory.use(next, as: new) }
         return (new, state)

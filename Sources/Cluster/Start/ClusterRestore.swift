@@ -52,7 +52,10 @@ public enum ClusterRestore {
         let restored = NewCluster.Group(
             id: group, position: LogPoint(index: index, term: head.term + 1), digest: state.head.digest,
             machine: machine)
-        let cluster = NewCluster(identity: new, groups: refounding == nil ? [first, restored] : [restored])
+        // Only a group that returns alone skips indexes. The files of a whole cluster fit together.
+        let cluster = NewCluster(
+            identity: new, groups: refounding == nil ? [first, restored] : [restored],
+            laterMembership: index > head.index + 1 ? members : nil)
         let next = try cluster.prepare(directory)
         // The runs stay in the file.
         try onStorage { () throws(StorageError) in

@@ -1,4 +1,6 @@
 import RaftoralBase
+import RaftoralClusterClient
+import RaftoralMessages
 import RaftoralRaft
 import RaftoralStorage
 
@@ -15,6 +17,8 @@ struct NewCluster {
 
     var identity: NodeIdentity
     var groups: [Group]
+    /// The cluster, if the state may be older than that of its other groups.
+    var laterMembership: MembershipState?
 
     /// An unused directory belongs to no node until all is written, so the command can be repeated after a crash.
     func prepare(_ directory: DataDirectory) throws(NodeError) -> DataDirectory.NextData {
@@ -36,6 +40,9 @@ struct NewCluster {
         do throws(NodeError) {
             for group in groups {
                 group.machine.didRewind(to: group.position.index)
+                if let shards = laterMembership?.lastShards(of: group.id), !shards.isEmpty {
+                    group.machine.replaceLostShards(shards, of: group.id, at: group.position.index)
+                }
                 let metadata = SnapshotMetadata(
                     index: group.position.index, term: group.position.term,
                     confState: ConfState(voters: [identity.nodeID]))

@@ -70,7 +70,7 @@ package final class Refounding {
     }
 
     /// Makes the first node of a group of which nothing is left, so that backups and the archive can continue. The registry then
-    /// forgets the group's namespaces.
+    /// forgets the group's whole namespaces, and its shards of others begin empty.
     package func foundEmpty(_ group: GroupID, in path: String, at address: HostPort, machines: StateMachines)
         async throws(NodeError) -> (identity: NodeIdentity, membership: MembershipState)
     {
@@ -92,7 +92,8 @@ package final class Refounding {
         machine.begin(level: known.protocolLevel, milliseconds: environment.clock.wallMilliseconds, random: &random)
         let new = NewCluster(
             identity: identity,
-            groups: [.init(id: group, position: LogPoint(index: index, term: 1), digest: 0, machine: machine)])
+            groups: [.init(id: group, position: LogPoint(index: index, term: 1), digest: 0, machine: machine)],
+            laterMembership: cluster)
         let next = try new.prepare(directory)
         try await new.write(
             to: next, schema: machines.schema, disk: environment.disk, work: environment.work, limits: limits)

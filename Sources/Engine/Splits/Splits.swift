@@ -143,15 +143,13 @@ struct Splits {
     /// Follows a committed split that a recovery has lost.
     fileprivate func catchUp(with end: ExecutionCommand.EndSplit, _ change: inout Change) {
         let halved = Set(end.kept.map(\.number))
-        for record in end.kept.ordered(by: { $0.number < $1.number }) {
-            if let namespace = namespaces[number: record.number] {
-                guard namespace.range.last > record.hashRange.last else { continue }
-                engine.strays.narrow(namespace, to: record.hashRange, &change)
-            } else {
-                // Its creation is lost too. A repetition of that would bring back the upper half.
-                if let older = namespaces[record.name], older.number < record.number { engine.drop([older], &change) }
-                namespaces.adopt(record, in: group)
+        for record in end.kept {
+            // A late repetition of its creation would bring back the upper half.
+            namespaces.highestNumber = max(namespaces.highestNumber, record.number)
+            guard let namespace = namespaces[number: record.number], namespace.range.last > record.hashRange.last else {
+                continue
             }
+            engine.strays.narrow(namespace, to: record.hashRange, &change)
         }
         for record in end.namespaces where halved.contains(record.number) {
             guard let namespace = namespaces[number: record.number] else { continue }

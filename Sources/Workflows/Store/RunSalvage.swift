@@ -88,13 +88,13 @@ struct RunSalvage {
     }
 
     /// Nil if it is deleted.
-    private func namespace(of run: Execution) throws(StorageError) -> String? {
-        if run.state.namespace == 0 {
-            let hasMoved = try target.number("SELECT count(*) FROM namespaces WHERE number = 0 AND record IS NULL") > 0
-            return hasMoved ? nil : defaultNamespace
+    private func namespace(of run: Execution) throws(StorageError) -> NamespaceRecord? {
+        let sql = "SELECT record IS NULL, record FROM namespaces WHERE number = ?"
+        let row = try target.first(sql, [.int(run.state.namespace)]) {
+            (isDeleted: $0.integer(0) == 1, record: $0.bytes(1))
         }
-        let sql = "SELECT name FROM namespaces WHERE number = ? AND record IS NOT NULL"
-        return try target.first(sql, [.int(run.state.namespace)]) { $0.text(0) }
+        guard let row else { return run.state.namespace == 0 ? NamespaceRecord(name: defaultNamespace) : nil }
+        return row.isDeleted ? nil : try? NamespaceRecord(stored: row.record)
     }
 
     private func countVersion(of run: Execution) throws(StorageError) {
@@ -106,11 +106,12 @@ struct RunSalvage {
     }
 
     /// A child is lost unless it runs, or has messages to deliver. A parent that has already got the end ignores a second one.
-    private func reportLostChildren(of run: Execution, in namespace: String) throws(StorageError) -> Bool {
+    private func reportLostChildren(of run: Execution, in namespace: NamespaceRecord) throws(StorageError) -> Bool {
+        func isHere(_ id: String) -> Bool { namespace.hashRange.contains(StableHash.workflow(id, in: namespace.name)) }
         // The children of a held run may not have arrived, or may have ended on the source.
-        if run.isHeld { return false }
+        if run.isHeld || !isHere(run.request.workflowID) { return false }
         var hasChanged = false
-        for child in run.children.open where !child.execution.runID.isEmpty {
+        for child in run.children.open where !child.execution.runID.isEmpty && isHere(child.execution.workflowID) {
             let activeCount = try target.number(
                 """
                 SELECT count(*) FROM run_states INDEXED BY states_by_workflow
@@ -118,10 +119,13 @@ struct RunSalvage {
                 """, .int(run.state.namespace), .text(child.execution.workflowID),
                 .text(run.state.request.workflowID))
             guard activeCount == 0 else { continue }
-            run.children.reportLoss(of: child, in: namespace)
+            run.children.reportLoss(of: child, in: namespace.name)
             hasChanged = true
         }
-        guard run.slot.phase == .lent, try !hasBorrower(run) else { return hasChanged }
+        // The borrower may be in another shard.
+        guard run.slot.phase == .lent, run.children.open.allSatisfy({ isHere($0.execution.workflowID) }),
+            try !hasBorrower(run)
+        else { return hasChanged }
         run.slot.endLostLoan()
         return true
     }

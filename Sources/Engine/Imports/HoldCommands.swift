@@ -51,6 +51,7 @@ extension ExecutionCommand.HoldRun: TransferCommand {
     func receivers(from run: Execution) -> [RunName] { [.index(run.localParent)] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        if let reason = engine.scope.obstacleToExportMove { throw .precondition(reason) }
         let run = try engine.running(execution)
         if let hold = run.hold.current {
             if hold.stage == .exported, hold.holder.isExactly(holder) { return .done }

@@ -90,6 +90,7 @@ extension ExecutionCommand.BeginImport: TransferCommand, RunlessCommand {
     var freesSpace: Bool { true }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        if let reason = engine.scope.obstacleToImport { throw .precondition(reason) }
         var journal = ImportJournal(
             id: id, source: source, query: query, phase: .copying, closesNamespace: closesNamespace,
             beganMilliseconds: change.now, sourceRetentionMilliseconds: max(0, sourceRetentionMilliseconds))
@@ -124,5 +125,21 @@ extension ExecutionCommand.UpdateImport: TransferCommand, RunlessCommand {
         for note in notes { journal.take(note) }
         if !journal.isUnfinished { journal.notes = [] }
         return try engine.imports.save(journal)
+    }
+}
+
+// One journal decides about all runs of an import, and no history says whether a message between groups has acted.
+extension Namespace {
+    package var obstacleToImport: String? {
+        guard isSpread else { return nil }
+        return
+            "namespace '\(name)' is spread over several groups, and takes no import: import into a namespace of one group, "
+            + "and then spread that with 'raftoral group split --halve'"
+    }
+
+    package var obstacleToExportMove: String? {
+        guard isSpread else { return nil }
+        return "namespace '\(name)' is spread over several groups, so its running workflows cannot move: "
+            + "export without --move, or let them end here. A move that began before can still be finished or undone"
     }
 }

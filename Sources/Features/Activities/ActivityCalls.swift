@@ -16,8 +16,7 @@ package struct ActivityCalls: FeatureCalls {
         router.serve(calls.start)
         router.serve(calls.poll)
         router.serve(calls.describe)
-        router.serve(calls.list)
-        router.serve(calls.count)
+        router.serve(calls.count, merging: VisibilityCalls.sum)
         let problem = RunKind.activity.problem
         workflows.serve(
             Temporal.RequestCancelActivityExecutionRequest.self, unless: { problem($0.activityID) },
@@ -70,13 +69,6 @@ package struct ActivityCalls: FeatureCalls {
             description.longPollToken = token
             return description
         }
-    }
-
-    private func list(_ call: any ServiceCall, _ request: Temporal.ListActivityExecutionsRequest) {
-        guard let filter = lists.filter(request.query, call) else { return }
-        lists.list(
-            filter, in: request.namespaceName, pageSize: request.pageSize, token: request.nextPageToken, for: call,
-            row: { $0.asActivity.activityListInfo.encoded() })
     }
 
     private func count(_ call: any ServiceCall, _ request: Temporal.CountActivityExecutionsRequest) {

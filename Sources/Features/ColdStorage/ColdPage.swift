@@ -43,7 +43,9 @@ struct ColdPage: Sendable {
         for row in rows {
             guard byteCount < Self.coldPageByteCountMax else { return }
             do {
-                if let stored = try RunReader(database, group: .firstWorkflows).run(row.index), !stored.state.isDeleted
+                // The owner of a stray exports it, unless it is deleted there.
+                if record.hashRange.contains(StableHash.workflow(row.id, in: record.name)),
+                    let stored = try RunReader(database, group: .firstWorkflows).run(row.index), !stored.state.isDeleted
                 {
                     let run = try Execution(
                         exported: stored.wholeState, id: stored.id, history: stored.history.bytes, in: record)

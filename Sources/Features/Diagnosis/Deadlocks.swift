@@ -20,12 +20,7 @@ struct DeadlockSearch {
     /// A diagnosis looks for a deadlock when a run has waited so long for the limit of its type.
     static let deadlockMillisecondsMin: Int64 = 10_000
 
-    private struct Holder {
-        let run: LogIndex
-        let slot: Slot
-        /// By its descendants. Any of them lets the holder continue.
-        let awaited: [Slot]
-    }
+    private typealias Holder = SlotHolder<LogIndex>
 
     private let survey: WaitSurvey
     private var leftCount = Self.deadlockRunCountMax
@@ -55,12 +50,8 @@ struct DeadlockSearch {
         var holders: [Holder] = []
         for group in survey.entries.map(\.group)
         where group.kind == .child && group.namespace == namespace && types.contains(UTF8Key(group.type)) {
-            let indexes = try survey.database.all(
-                "SELECT run FROM run_waits INDEXED BY waits_by_group WHERE namespace = ? AND wait = ? LIMIT ?",
-                [.int(group.section), .integer(group.id), .int(leftCount)]
-            ) { LogIndex($0.number(0)) }
-            for index in indexes {
-                guard let run = try read(index), let slot = run.slot.counted.first(where: \.isOfRuns)?.slot,
+            for index in try survey.runs(of: group, count: leftCount) {
+                guard let run = try read(index), let slot = run.slotOfType,
                     let awaited = try slots(awaitedBy: run, depth: 0)
                 else { continue }
                 holders.append(Holder(run: index, slot: slot, awaited: awaited))
@@ -78,9 +69,7 @@ struct DeadlockSearch {
     /// Nil: the run or a descendant can continue without a slot.
     private mutating func slots(awaitedBy run: Execution, depth: Int) throws(StorageError) -> [Slot]? {
         if run.waitsForLimit { return run.slot.own.map { [$0] } }
-        guard depth < Self.deadlockDepthMax, run.timers.isEmpty, run.wait(awaitedMessage: nil)?.kind == .child else {
-            return nil
-        }
+        guard depth < Self.deadlockDepthMax, run.waitsOnlyForChildren else { return nil }
         var all: [Slot] = []
         for pending in run.children.open {
             let name = RunName.newest(run.state.namespace, UTF8Key(pending.execution.workflowID))
@@ -97,9 +86,22 @@ struct DeadlockSearch {
         let sql = "SELECT record FROM namespaces WHERE number = ? AND record IS NOT NULL"
         let bytes = try survey.database.first(sql, [.int(namespace)]) { $0.bytes(0) }
         let settings = ((try? NamespaceRecord(stored: bytes ?? []))?.queues ?? []).filter { $0.kind == .admission }
+        return Holder.blocked(candidates, under: settings)
+    }
+}
+
+/// A run that holds a slot, and waits only for its children.
+struct SlotHolder<Run> {
+    let run: Run
+    let slot: Slot
+    /// By its descendants. Any of them lets the holder continue.
+    let awaited: [Slot]
+
+    /// Returns the candidates that nothing can free.
+    static func blocked(_ candidates: [Self], under settings: [QueueSettings]) -> [Self] {
         let limits = Dictionary(settings.map { (UTF8Key($0.name), $0) }) { first, _ in first }
         var holders = candidates
-        for _ in 0..<Self.deadlockDepthMax {
+        for _ in 0..<DeadlockSearch.deadlockDepthMax {
             var counts: [SlotCounts.Name: Int] = [:]
             for slot in holders.map(\.slot) {
                 for key in [nil, slot.key] { counts.add(1, to: .init(isOfRuns: true, queue: slot.queue, key: key)) }
@@ -120,4 +122,9 @@ struct DeadlockSearch {
         }
         return []
     }
+}
+
+extension Execution {
+    var waitsOnlyForChildren: Bool { timers.isEmpty && wait(awaitedMessage: nil)?.kind == .child }
+    var slotOfType: Slot? { slot.counted.first(where: \.isOfRuns)?.slot }
 }

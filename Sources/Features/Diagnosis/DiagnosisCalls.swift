@@ -20,11 +20,13 @@ struct DiagnosisCalls {
         guard call.accept(unless: Self.problem(inRunIDs: request.runIDs)),
             let namespace = workflows.namespace(request.namespaceName, for: call)?.number
         else { return }
+        let owned = OwnedRows(workflows.engine.namespaces[number: namespace])
         workflows.runs.scan(for: call, of: namespace, mayBeStale: true) {
             [group = workflows.group.id] database throws(StorageError) -> [UInt8] in
             var response = GetFailuresResponse()
             for id in request.runIDs {
                 guard let run = try RunReader(database, group: group).workflow("", run: id, in: namespace),
+                    owned.contains(id: run.request.workflowID),
                     var failure = try FailureIndex.failure(of: run, database)
                 else { continue }
                 failure.runID = id
@@ -61,6 +63,28 @@ struct DiagnosisCalls {
         }
     }
 
+    func getStuckChildren(_ call: any ServiceCall, _ request: GetStuckChildrenRequest) {
+        guard call.accept(unless: Self.problem(inRunIDs: request.parents.map(\.runUUID))),
+            let namespace = workflows.namespace(request.namespaceName, for: call)?.number
+        else { return }
+        survey([namespace], for: call) { survey throws(StorageError) in
+            GetWaitsResponse(waits: try survey.withStuckChildren(request.parents, in: namespace)).encoded()
+        } completion: {
+            call.respond($0)
+        }
+    }
+
+    func getBlockedRuns(_ call: any ServiceCall, _ request: GetBlockedRunsRequest) {
+        guard let namespace = workflows.namespace(request.namespaceName, for: call) else { return }
+        let limits = namespace.record.queues.filter { $0.kind == .admission }.map { $0.encoded() }
+        guard !limits.isEmpty else { return call.respond(GetBlockedRunsResponse()) }
+        survey([namespace.number], for: call) { survey throws(StorageError) in
+            GetBlockedRunsResponse(runs: try survey.blockedRuns(), limits: limits).encoded()
+        } completion: {
+            call.respond($0)
+        }
+    }
+
     func listQueues(_ call: any ServiceCall, _ request: ListQueuesRequest) {
         guard let namespace = workflows.namespace(request.namespaceName, for: call)?.number else { return }
         survey([namespace], detailing: request.namespaceName, for: call) { survey throws(StorageError) in
@@ -86,6 +110,9 @@ struct DiagnosisCalls {
 }
 
 extension Workflows {
+    /// For a diagnosis by a node of another group, which waits once for its leader, and then reads its store.
+    var surveyTimeout: Nanoseconds { .milliseconds(2 * node.limits.node.surveyMilliseconds) }
+
     var scheduleTroubles: [ScheduleTrouble] {
         engine[Schedules.self]?.troubles(at: max(engine.newestMilliseconds, group.milliseconds)) ?? []
     }

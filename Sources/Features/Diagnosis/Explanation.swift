@@ -58,6 +58,17 @@ struct Explanation {
         return terms.reduce(query([reason])) { "\($0) AND \($1.0) = \(quoted($1.1))" }
     }
 
+    /// Names the first few of the runs.
+    static func query(runIDs: [String]) -> String {
+        "RunId IN (\(runIDs.prefix(WaitSurvey.namedRunCountMax).map(quoted).joined(separator: ", ")))"
+    }
+
+    /// The reverse of `query(runIDs:)`. Any other filter names no runs.
+    static func runIDs(in query: String) -> [String] {
+        guard query.hasPrefix("RunId IN (") else { return [] }
+        return query.split(separator: "'").enumerated().filter { $0.offset % 2 == 1 }.map { String($0.element) }
+    }
+
     static func quoted(_ text: String) -> String {
         let escaped = text.utf8.flatMap { $0 == 0x27 || $0 == 0x5C ? [$0, $0] : [$0] }
         return "'\(String(decoding: escaped, as: UTF8.self))'"

@@ -42,8 +42,10 @@ extension WaitSurvey {
         for notice in [Notice.lostCallback, .terminated, .nearLimit] {
             let since = notice == .terminated ? pollers.nowMilliseconds &- Self.terminationReportMillisecondsMax : 0
             for namespace in names.keys.ordered() where found.count < end {
-                found += try notice.groups(in: namespace, since: since, runCount: Self.namedRunCountMax, database)
-                    .map { Finding(notice, $0, in: names[namespace] ?? "") }
+                found += try notice.groups(
+                    in: namespace, since: since, runCount: Self.namedRunCountMax, owned: owned(in: namespace), database
+                )
+                .map { Finding(notice, $0, in: names[namespace] ?? "") }
             }
         }
         return found
@@ -83,9 +85,9 @@ extension WaitSurvey {
         var ids: [String] = []
         for index in Set(runs).ordered() {
             let sql = "SELECT run_id FROM run_states WHERE run = ?"
-            if let id = try database.first(sql, [.index(index)], { $0.text(0) }) { ids.append("'\(id)'") }
+            if let id = try database.first(sql, [.index(index)], { $0.text(0) }) { ids.append(id) }
         }
-        return "RunId IN (\(ids.joined(separator: ", ")))"
+        return Explanation.query(runIDs: ids)
     }
 }
 
@@ -96,13 +98,7 @@ extension Finding {
     private static let recentPeriodCount = 3
 
     fileprivate init(_ deadlock: Deadlock, in namespace: String) {
-        problem = WorkflowProblem(
-            reason: .deadlock, namespace: namespace, count: UInt64(deadlock.holders.count),
-            summary:
-                "A deadlock: runs of \(deadlock.type.shortened(to: 100)) hold all slots of their limit, and wait for children that wait for a limit.",
-            remedy:
-                "Waiting will not help. Raise the limit with 'raftoral limit set', or terminate one of these workflows.",
-            workflowTypes: [deadlock.type])
+        problem = WorkflowProblem(deadlockOf: deadlock.type, count: deadlock.holders.count, in: namespace)
         runs = deadlock.holders.prefix(WaitSurvey.namedRunCountMax).map { ($0, 0) }
     }
 
@@ -172,5 +168,17 @@ extension Finding {
             problem.remedy =
                 "Change their code to continue as new earlier, or to pass smaller payloads. Then reset them, or delete them."
         }
+    }
+}
+
+extension WorkflowProblem {
+    init(deadlockOf type: String, count: Int, in namespace: String) {
+        self.init(
+            reason: .deadlock, namespace: namespace, count: UInt64(count),
+            summary:
+                "A deadlock: runs of \(type.shortened(to: 100)) hold all slots of their limit, and wait for children that wait for a limit.",
+            remedy:
+                "Waiting will not help. Raise the limit with 'raftoral limit set', or terminate one of these workflows.",
+            workflowTypes: [type])
     }
 }

@@ -12,7 +12,7 @@ extension WaitSurvey {
     /// Workflow types that the overview lists.
     static let typeCountMax = 200
     /// Workflow types that the overview names for one problem.
-    private static let namedTypeCountMax = 10
+    static let namedTypeCountMax = 10
 
     /// With the findings that the overview only counts.
     /// - Parameter names: of the namespaces of the survey.

@@ -33,7 +33,8 @@ struct OverviewQuery: Sendable {
         let others = (summarized ?? [:]).filter { asked[$0.key] == nil }
         for part in [asked, others] {
             for number in part.keys.ordered() {
-                try failures.add(number, name: part[number] ?? "", expiry: expiries[number] ?? 0)
+                try failures.add(
+                    number, name: part[number] ?? "", expiry: expiries[number] ?? 0, owned: survey.owned(in: number))
             }
         }
         try failures.list(of: names, in: &overview, survey)

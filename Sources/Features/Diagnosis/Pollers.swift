@@ -28,6 +28,8 @@ struct Pollers: Sendable {
     let nowMilliseconds: Int64
     /// Of the namespaces that have worker deployments. The bucket of a run depends on it.
     private(set) var names: [Namespace.Number: String] = [:]
+    /// Has an element for each spread namespace.
+    private(set) var shards: [Namespace.Number: OwnedRows] = [:]
     private let places: [QueueName: Int]
 
     /// - Parameter ownMilliseconds: the time, if no leader has answered.
@@ -46,6 +48,9 @@ struct Pollers: Sendable {
             var pollers = Pollers($0, ownMilliseconds: time)
             for queue in pollers.queues where queue.versions != nil {
                 pollers.names[queue.namespaceNumber] = workflows.engine.namespaces[number: queue.namespaceNumber]?.name
+            }
+            for namespace in workflows.engine.namespaces.all where namespace.isSpread {
+                pollers.shards[namespace.number] = OwnedRows(namespace)
             }
             completion(pollers)
         }

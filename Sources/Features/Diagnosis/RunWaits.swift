@@ -9,9 +9,13 @@ extension WaitSurvey {
     /// Children of a run that are checked for a stuck one.
     private static let checkedChildCountMax: Int64 = 2_000
 
+    private var reasonsByGroup: [Int64: WaitReason] {
+        Dictionary(entries.map { ($0.group.id, $0.reason) }) { first, _ in first }
+    }
+
     /// - Parameter ids: as either API has them.
     func waits(of ids: [String], in namespace: Namespace.Number, group: GroupID) throws(StorageError) -> [RunWait] {
-        let reasons = Dictionary(entries.map { ($0.group.id, $0.reason) }) { first, _ in first }
+        let reasons = reasonsByGroup
         var waits: [RunWait] = []
         for id in ids {
             let reader = RunReader(database, group: group)
@@ -20,12 +24,23 @@ extension WaitSurvey {
                 run.state.namespace == namespace, var wait = try wait(of: run, reasons)
             else { continue }
             wait.runID = id
-            if !run.children.open.isEmpty, let child = try stuckChild(of: run, reasons) {
-                wait.stuckChildren = [child]
+            if !run.children.open.isEmpty {
+                wait.stuckChildren = try stuckChildren(of: wait.workflowID, run.state.runID, in: namespace, reasons)
+                if pollers.shards[namespace] != nil { wait.runUUID = run.state.runID }
             }
             waits.append(wait)
         }
         return waits
+    }
+
+    /// Returns those of the runs of other shards that have a stuck child here.
+    func withStuckChildren(_ parents: [RunWait], in namespace: Namespace.Number) throws(StorageError) -> [RunWait] {
+        let reasons = reasonsByGroup
+        return try parents.map { parent throws(StorageError) in
+            RunWait(
+                stuckChildren: try stuckChildren(of: parent.workflowID, parent.runUUID, in: namespace, reasons),
+                runUUID: parent.runUUID)
+        }.filter { !$0.stuckChildren.isEmpty }
     }
 
     private func wait(of run: Execution, _ reasons: [Int64: WaitReason]) throws(StorageError) -> RunWait? {
@@ -43,8 +58,11 @@ extension WaitSurvey {
             taskQueue: wait.queue, query: Explanation.query(group, reason))
     }
 
-    private func stuckChild(of parent: Execution, _ reasons: [Int64: WaitReason]) throws(StorageError) -> StuckChild? {
-        guard reasons.values.contains(where: \.isStuck) else { return nil }
+    /// Returns at most one.
+    private func stuckChildren(
+        of workflowID: String, _ runID: String, in namespace: Namespace.Number, _ reasons: [Int64: WaitReason]
+    ) throws(StorageError) -> [StuckChild] {
+        guard reasons.values.contains(where: \.isStuck) else { return [] }
         var found: LogIndex?
         try database.each(
             """
@@ -52,13 +70,15 @@ extension WaitSurvey {
             WHERE r.namespace = ? AND parent_id IS NOT NULL AND parent_id = ? AND closed_ms = ? AND parent_run_id = ? LIMIT ?
             """,
             [
-                .int(parent.state.namespace), .text(parent.request.workflowID), .integer(RunTables.openMilliseconds),
-                .text(parent.state.runID), .integer(Self.checkedChildCountMax),
+                .int(namespace), .text(workflowID), .integer(RunTables.openMilliseconds),
+                .text(runID), .integer(Self.checkedChildCountMax),
             ]
         ) { if found == nil, reasons[$0.integer(1)]?.isStuck == true { found = LogIndex($0.number(0)) } }
-        guard let found, let child = try run(found), let wait = try wait(of: child, reasons) else { return nil }
-        return StuckChild(
-            runID: wait.runID, workflowID: wait.workflowID, reason: wait.reason, summary: wait.summary,
-            remedy: wait.remedy)
+        guard let found, let child = try run(found), let wait = try wait(of: child, reasons) else { return [] }
+        return [
+            StuckChild(
+                runID: wait.runID, workflowID: wait.workflowID, reason: wait.reason, summary: wait.summary,
+                remedy: wait.remedy)
+        ]
     }
 }

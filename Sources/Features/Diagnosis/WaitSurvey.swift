@@ -51,6 +51,10 @@ struct WaitSurvey {
         for place in entries.indices where entries[place].group.kind.mayBeStuck {
             entries[place].oldest = try oldest(of: entries[place].group)
         }
+        // Nothing acts for strays, but they are not stuck.
+        entries = entries.filter {
+            $0.oldest != nil || !$0.group.kind.mayBeStuck || !owned(in: $0.group.namespace).hasStrays
+        }
         try judgeVersions()
         try judgeQueues()
         var search = DeadlockSearch(self)
@@ -65,21 +69,33 @@ struct WaitSurvey {
     }
 
     private func oldest(of group: WaitGroup) throws(StorageError) -> (Int64, LogIndex)? {
-        let key: [StateValue] = [.int(group.section), .integer(group.id)]
-        func first(_ index: String, _ rest: String) throws(StorageError) -> (Int64, LogIndex)? {
-            try database.first(
-                "SELECT since_ms, run FROM run_waits INDEXED BY \(index) WHERE namespace = ? AND wait = ? \(rest) LIMIT 1",
-                key
-            ) { ($0.integer(0), LogIndex($0.number(1))) }
+        let owned = owned(in: group.namespace)
+        let isOwned: SQL = owned.hasStrays ? "(SELECT \(SQL(owned)) FROM run_states AS r WHERE r.run = w.run)" : "1"
+        func first(_ index: SQL, _ rest: SQL) throws(StorageError) -> (Int64, LogIndex)? {
+            let sql: SQL = """
+                SELECT since_ms, run FROM run_waits AS w INDEXED BY \(index)
+                WHERE namespace = \(Int64(group.section)) AND wait = \(group.id) AND \(isOwned) \(rest) LIMIT 1
+                """
+            return try database.first(sql.text, sql.values) { ($0.integer(0), LogIndex($0.number(1))) }
         }
         // Runs of earlier releases lack the time.
         if let found = try first("waits_by_age", "AND since_ms > 0 ORDER BY since_ms") { return found }
         return try first("waits_by_group", "")
     }
 
-    /// Without its events. Nil: there is none, or it is damaged.
+    func owned(in namespace: Namespace.Number) -> OwnedRows { pollers.shards[namespace] ?? OwnedRows(nil) }
+
+    /// Without its events. Nil: there is none, or it is damaged or a stray.
     func run(_ index: LogIndex) throws(StorageError) -> Execution? {
-        try reader.runWithoutEvents(index).flatMap { try? $0.get() }
+        guard case .success(let run)? = try reader.runWithoutEvents(index) else { return nil }
+        return owned(in: run.state.namespace).contains(id: run.request.workflowID) ? run : nil
+    }
+
+    func runs(of group: WaitGroup, count: Int) throws(StorageError) -> [LogIndex] {
+        try database.all(
+            "SELECT run FROM run_waits INDEXED BY waits_by_group WHERE namespace = ? AND wait = ? LIMIT ?",
+            [.int(group.section), .integer(group.id), .int(count)]
+        ) { LogIndex($0.number(0)) }
     }
 
     /// During a ramp the runs of a group go to two versions. The one that has waited longest stands for all.

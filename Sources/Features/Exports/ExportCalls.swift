@@ -14,18 +14,31 @@ package struct ExportCalls: FeatureCalls {
 
     package static func start(in workflows: Workflows, _ router: Router) {
         let calls = ExportCalls(workflows: workflows)
-        router.serve(calls.exportRuns)
+        router.serve(calls.exportRuns).whenSpread = { [unowned router] in
+            router.passInTurn($0, $1, by: \.pageToken, next: \.nextPageToken, inherit: uncut)
+        }
         router.serve(calls.holdRun)
     }
 
     /// The name under which the move with this query holds its runs.
     static func holder(_ query: String) -> String { "export-\(StableHash.workflow(query, in: ""))" }
 
+    /// The client drops a cut run that the next page does not continue. So the upper half of a shard sends that run again.
+    private static func uncut(_ token: [UInt8]) -> [UInt8] {
+        guard let position = try? ExportPosition(decoding: token), position.nextEventID > 0 else { return token }
+        return ExportPosition(after: position.after &- 1, last: position.last).encoded()
+    }
+
     private func exportRuns(_ call: any ServiceCall, _ request: ExportRunsRequest) {
+        if request.scope == .families || request.scope == .unheld,
+            let reason = workflows.engine.namespaces[request.namespaceName]?.obstacleToExportMove
+        {
+            return call.fail(.failedPrecondition, reason)
+        }
         let lists = VisibilityCalls(workflows: workflows)
         guard let filter = lists.filter(request.query, call) else { return }
         guard let position = try? ExportPosition(decoding: request.pageToken), position.encoded() == request.pageToken
-        else { return call.refusePageToken(of: "runs to export") }
+        else { return workflows.read(for: call) { _ in call.refusePageToken(of: "runs to export") } }
         lists.search(filter, in: request.namespaceName, for: call) { search, condition throws(StorageError) in
             try ExportPage(request, from: position, search, condition).read().encoded()
         }
@@ -71,16 +84,13 @@ package struct ExportCalls: FeatureCalls {
             throw GRPCStatus(
                 .notFound, "it has no namespace '\(request.namespace)': give --from-namespace one of \(names)")
         }
-        let scope = SearchScope(
-            namespace: RunKind.workflow.section(of: namespace.number),
-            expiryMilliseconds: namespace.expiry(at: engine.newestMilliseconds),
-            registered: namespace.record.searchAttributes, group: engine.group)
-        let search = RunSearch(database, scope)
+        let search = RunSearch(database, SearchScope(.workflow, of: namespace, in: engine))
         do {
             let condition = try search.condition(FilterSyntax(request.query)).get()
             var page = try ExportPage(request, from: ExportPosition(decoding: request.pageToken), search, condition)
                 .read()
             if request.pageToken.isEmpty { page.swiftCount += Int64(engine.formerRuns?.runCount ?? 0) }
+            page.hashRange = namespace.range
             return page
         } catch let problem as FilterProblem {
             throw GRPCStatus(.invalidArgument, problem.message)

@@ -44,8 +44,9 @@ final class ExportPage {
         if position.nextEventID > 0 {
             // The caller may have made the token, so the run need not be of this namespace.
             let count = try search.database.number(
-                "SELECT event_count FROM run_states WHERE run = ? AND namespace = ?", .integer(position.after),
-                .integer(search.namespace))
+                sql:
+                    "SELECT event_count FROM run_states WHERE run = \(position.after) AND namespace = \(search.namespace) AND \(SQL(search.scope.owned))"
+            )
             if position.nextEventID <= position.eventCount, position.eventCount <= count {
                 let history = try events()
                 page.runs = [TransferredRun(history: history)]
@@ -78,7 +79,9 @@ final class ExportPage {
                 return
             }
             position.after = rows.integer(0)
-            guard rows.integer(1) != 0, try selects(position.after, root: rows.text(2)) else { continue }
+            guard rows.integer(1) != 0, search.scope.owned.contains(id: rows.text(3)),
+                try selects(position.after, root: rows.text(2))
+            else { continue }
             var problem: String? = "its state is damaged: run 'raftoral cluster verify'"
             let found = try run(position.after)
             if let found { problem = try add(found, root: rows.text(2)) }

@@ -26,6 +26,9 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
         calls.serve(Self.get, on: router)
         calls.serve(Self.update, on: router)
         calls.serve(Self.list, on: router)
+        router.route(of: ListHeldRunsRequest.self)?.whenSpread = { [unowned router] in
+            router.passInTurn($0, $1, by: \.pageToken, next: \.nextPageToken)
+        }
         let intake = RunIntake(workflows, router.admission)
         intake.register(on: router)
         workflows.add(intake)
@@ -46,7 +49,7 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
             intake.change(request.runs, to: .resolved, in: request.namespaceName, for: call) {
                 request.deletes ? .discardRun(execution: $0.execution) : .releaseRun(execution: $0.execution)
             }
-        }
+        }.whenSpread = { [unowned router] in router.resolveInShards($0, $1) }
     }
 
     private func begin(_ call: any ServiceCall, _ request: BeginImportRequest) {
@@ -90,13 +93,13 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
         }
         let stages = request.stage == .unspecified ? [] : [RunStage(rawValue: request.stage.rawValue)]
         workflows.read(namespace, for: call) { namespace in
-            let (number, group) = (namespace.number, workflows.group.id)
+            let (number, group, owned) = (namespace.number, workflows.group.id, OwnedRows(namespace))
             runs.scan(for: call, of: number) { database throws(StorageError) -> ListHeldRunsResponse in
                 let rows = try TransferRows.held(
                     in: number, stages: stages, workflowID: request.workflowID, after: LogIndex(UInt64(last)),
                     count: Self.pageRunCount, database)
                 var page = ListHeldRunsResponse()
-                for row in rows {
+                for row in rows where owned.contains(id: row.execution.workflowID) {
                     guard case .success(let run)? = try RunReader(database, group: group).runWithoutEvents(row.run)
                     else { throw .damaged(file: database.path, offset: 0, reason: "run \(row.run) cannot be read") }
                     page.runs.append(HeldRun(run))

@@ -67,6 +67,7 @@ final class RunIntake: GroupService {
         workflows.read(for: call) { [self] engine in
             guard !engine.hasMoved(name) else { return call.failAsMoved() }
             let (namespace, number) = (engine.namespaces[name], engine.namespaces[name]?.number)
+            if let reason = namespace?.obstacleToImport { return call.fail(.failedPrecondition, reason) }
             let quota = namespace?.reachedQuota().flatMap { namespace?.explanation(of: $0) }.map {
                 "\($0.cause) \($0.remedy)"
             }
@@ -110,8 +111,13 @@ final class RunIntake: GroupService {
         guard call.accept(unless: isNamed ? nil : "each run needs a valid workflow_id and run_id"),
             let call = admit(call, byteCounts: runs.map(\.problem.utf8.count))
         else { return }
+        let shard = workflows.engine.namespaces[namespace]
         let changes = runs.map {
-            RunChange(workflowID: $0.workflowID, result: ImportResult(outcome: outcome), commands: [command($0)])
+            shard?.owns(id: $0.workflowID) == false
+                ? RunChange(
+                    workflowID: $0.workflowID, result: ImportResult(refusing: "another group has the run"), commands: []
+                )
+                : RunChange(workflowID: $0.workflowID, result: ImportResult(outcome: outcome), commands: [command($0)])
         }
         propose(changes, in: namespace, for: call)
     }

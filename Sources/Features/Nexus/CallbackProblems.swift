@@ -13,7 +13,8 @@ extension WaitSurvey {
     {
         var failing: [FailingCallbacks] = []
         for namespace in names.keys.ordered() {
-            failing += try FailingCallbacks.read(of: namespace, count: Self.callbackOriginCountMax, in: database)
+            failing += try FailingCallbacks.read(
+                of: namespace, owned(in: namespace), count: Self.callbackOriginCountMax, in: database)
         }
         guard !failing.isEmpty else { return }
         let count = failing.reduce(0) { $0 + $1.count }

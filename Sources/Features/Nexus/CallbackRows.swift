@@ -84,20 +84,22 @@ struct FailingCallbacks: Sendable {
     /// Failing callbacks of a namespace that a diagnosis counts.
     static let failingCallbackCountMax: Int64 = 100_000
     fileprivate static let kind: Int64 = 90
-    private static let rows = "FROM run_tasks WHERE namespace = ? AND queue = '' AND kind = \(kind) AND priority = 0"
+    private static let rows =
+        "FROM run_tasks WHERE namespace = ? AND queue = '' AND kind = \(kind) AND priority = 0 AND \(OwnedRows.ofTask)"
 
     let namespace: Namespace.Number
     let origin: String
     let count: Int64
+    let owned: OwnedRows
 
     /// Returns the origins with the most failing callbacks.
-    static func read(of namespace: Namespace.Number, count: Int, in database: StateDatabase)
+    static func read(of namespace: Namespace.Number, _ owned: OwnedRows, count: Int, in database: StateDatabase)
         throws(StorageError) -> [Self]
     {
         try database.all(
             "SELECT fairness_key, count(*) FROM (SELECT fairness_key \(rows) LIMIT ?) GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT ?",
-            [.int(namespace), .integer(failingCallbackCountMax), .int(count)]
-        ) { Self(namespace: namespace, origin: $0.text(0), count: $0.integer(1)) }
+            [.int(namespace)] + owned.taskValues + [.integer(failingCallbackCountMax), .int(count)]
+        ) { Self(namespace: namespace, origin: $0.text(0), count: $0.integer(1), owned: owned) }
     }
 
     func oldest(_ count: Int, in database: StateDatabase) throws(StorageError)
@@ -105,7 +107,7 @@ struct FailingCallbacks: Sendable {
     {
         try database.all(
             "SELECT run, event, due_ms \(Self.rows) AND fairness_key = ? ORDER BY due_ms, run, event LIMIT ?",
-            [.int(namespace), .text(origin), .int(count)]
+            [.int(namespace)] + owned.taskValues + [.text(origin), .int(count)]
         ) { (LogIndex($0.number(0)), Int($0.integer(1)), $0.integer(2)) }
     }
 }

@@ -17,8 +17,7 @@ struct OperationCalls {
         router.serve(start)
         router.serve(poll)
         router.serve(describe)
-        router.serve(list)
-        router.serve(count)
+        router.serve(count, merging: VisibilityCalls.sum)
         let problem = RunKind.operation.problem
         workflows.serve(
             Temporal.RequestCancelNexusOperationExecutionRequest.self, unless: { problem($0.operationID) },
@@ -38,10 +37,13 @@ struct OperationCalls {
         guard workflows.group.id != .firstWorkflows, isMissing() else { return propose(asked, for: call) }
         // SDKs do not retry `NOT_FOUND`, so it must not come from a copy of the endpoints that is behind.
         let (clock, wait) = (workflows.node.clock, Nanoseconds.milliseconds(Registry.registryWaitMillisecondsMax))
-        let lag = "the Nexus endpoint '\(asked.endpoint.prefix(200))' has not reached group \(workflows.group.id) from group 1: try again"
+        let lag =
+            "the Nexus endpoint '\(asked.endpoint.prefix(200))' has not reached group \(workflows.group.id) from group 1: try again"
         router.call(Temporal.ListNexusEndpointsRequest(name: asked.endpoint), timeout: wait) { result in
             let mayExist = (try? result.get())?.endpoints.isEmpty != true
-            call.hold(while: { mayExist && isMissing() ? lag : nil }, until: clock.now + wait, clock) { propose(asked, for: call) }
+            call.hold(while: { mayExist && isMissing() ? lag : nil }, until: clock.now + wait, clock) {
+                propose(asked, for: call)
+            }
         }
     }
 
@@ -77,13 +79,6 @@ struct OperationCalls {
             description.longPollToken = token
             return description
         }
-    }
-
-    private func list(_ call: any ServiceCall, _ request: Temporal.ListNexusOperationExecutionsRequest) {
-        guard let filter = lists.filter(request.query, call) else { return }
-        lists.list(
-            filter, in: request.namespaceName, pageSize: request.pageSize, token: request.nextPageToken, for: call,
-            row: { $0.operations.operationListInfo.encoded() })
     }
 
     private func count(_ call: any ServiceCall, _ request: Temporal.CountNexusOperationExecutionsRequest) {

@@ -25,13 +25,16 @@ struct FailureSurvey {
     init(_ database: StateDatabase) { self.database = database }
 
     /// - Parameter expiry: runs that ended before this time count as absent.
-    mutating func add(_ namespace: Namespace.Number, name: String, expiry: Int64) throws(StorageError) {
+    mutating func add(_ namespace: Namespace.Number, name: String, expiry: Int64, owned: OwnedRows = OwnedRows(nil))
+        throws(StorageError)
+    {
         let all: SQL = """
             FROM run_attributes AS a INDEXED BY attributes_by_value
             WHERE namespace = \(Int64(namespace)) AND name = \(.text(FailureIndex.attribute)) AND form = \(AttributeIndex.Form.string.rawValue)
             """
         for id in try groupIDs(all, in: namespace) {
             var rows: SQL = "\(all) AND value = \(.text(id)) AND closed_ms >= \(expiry)"
+            if owned.hasStrays { rows = "\(rows) AND (SELECT \(SQL(owned)) FROM run_states AS r WHERE r.run = a.run)" }
             var count = try number("SELECT count(*) FROM (SELECT 1 \(rows) LIMIT \(max(100, countBudget)))")
             let isEstimate = count > checkBudget || count >= max(100, countBudget)
             countBudget -= count

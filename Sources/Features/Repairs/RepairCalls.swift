@@ -18,7 +18,7 @@ struct RepairCalls {
     func register(on router: Router) {
         router.serve(planRepair)
         router.serve(repairRun)
-        router.serve(planBatchRepair)
+        router.serve(planBatchRepair, merging: Self.sum)
         router.serve(startBatchRepair)
         router.serve(startBatchPause)
         router.serve(examineRelative)
@@ -110,13 +110,16 @@ struct RepairCalls {
                 complete(response, session)
             }
         }
-        var sum = RepairPlan()
-        for plan in preview.plans where plan.obstacle.isEmpty {
-            response.repairableCount += 1
-            sum.include(plan)
-        }
-        (response.repeatedSteps, response.warnings) = (sum.repeatedSteps, sum.warnings)
-        session.call.respond(response)
+        session.call.respond(Self.sum([preview]))
+    }
+
+    private static func sum(_ shards: [PlanBatchRepairResponse]) -> PlanBatchRepairResponse {
+        let plans = Array(interleaving: shards.map(\.plans)).prefix(previewedRunCountMax)
+        let repairable = plans.filter(\.obstacle.isEmpty)
+        let sum = repairable.reduce(into: RepairPlan()) { $0.include($1) }
+        return PlanBatchRepairResponse(
+            count: shards.reduce(0) { $0 &+ $1.count }, plans: Array(plans), repairableCount: UInt64(repairable.count),
+            repeatedSteps: sum.repeatedSteps, warnings: sum.warnings)
     }
 
     private static func preview(_ search: RunSearch, _ condition: Condition, allowsRepeats: Bool) throws(StorageError)

@@ -82,10 +82,8 @@ struct AttributeNames {
     private var suggestions: [String: String] = [:]
 
     /// Asks the store about the names of the filter that are neither built in nor registered.
-    init(
-        of filter: FilterSyntax, registered: SearchAttributeTypes, namespace: RunSection,
-        _ database: StateDatabase
-    ) throws(StorageError) {
+    init(of filter: FilterSyntax, in scope: SearchScope, _ database: StateDatabase) throws(StorageError) {
+        let (registered, namespace) = (scope.registered, scope.namespace)
         (self.registered, columns) = (registered, namespace.kind.columns)
         var unknown: [String] = []
         for name in filter.root.terms.map(\.name) where registered[name] == nil && Self.system[name] == nil {
@@ -93,10 +91,11 @@ struct AttributeNames {
             if try AttributeIndex.has(name, in: namespace, database) { used.insert(name) } else { unknown.append(name) }
         }
         guard !unknown.isEmpty else { return }
+        // In a spread namespace, runs of another shard may have the name that this one takes for a mistake.
+        let stored = scope.range.isWhole ? try AttributeIndex.names(in: namespace, database) : []
         let known =
             Self.system.keys.ordered() + WaitColumn.allCases.map(\.rawValue) + registered.keys.ordered()
-            + columns.keys.ordered()
-            + (try AttributeIndex.names(in: namespace, database))
+            + columns.keys.ordered() + stored
         for name in unknown.prefix(Self.checkedNameCountMax) {
             suggestions[name] = name.closest(among: known, mistakeCountMax: min(name.utf8.count / 5, 2))
         }

@@ -2,6 +2,7 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralStorage
 import RaftoralTemporalMessages
+import RaftoralWorkflows
 
 /// A filter whose names and values have been checked. Values have the units of the tables.
 typealias Condition = Logic<Term>
@@ -27,6 +28,8 @@ struct Term: Sendable {
         /// The condition holds for `g`, its row of `wait_groups`.
         case wait(SQL)
         case waits
+        /// It is no stray.
+        case isOwned(OwnedRows)
         /// 1 if its workflow id has had a later run, and 0 otherwise.
         case hasSuccessor(Test)
         case hasAttribute(String)

@@ -20,26 +20,46 @@ struct IDSearch {
     let text: String
 
     func answer() throws(StorageError) -> SearchWorkflowsResponse {
-        var response = SearchWorkflowsResponse(otherQueries: try suggestions())
-        var (known, byteCount): (Set<UTF8Key>, Int) = ([], 0)
-        for source in sources where !response.isPartial {
+        var found = Found()
+        for source in sources where !found.isPartial {
             let rows = try search.database.prepare(
                 sql: "SELECT DISTINCT workflow_id \(source) AND closed_ms >= \(search.scope.expiryMilliseconds)")
-            while !response.isPartial, try rows.step() {
-                let id = rows.text(0)
-                guard known.insert(UTF8Key(id)).inserted else { continue }
-                byteCount += id.utf8.count
-                response.isPartial = known.count > Self.foundIDCountMax || byteCount > Self.foundByteCountMax
-                if !response.isPartial { response.workflowIDs.append(id) }
+            while !found.isPartial, try rows.step() {
+                if search.scope.owned.contains(id: rows.text(0)) { found.add(rows.text(0)) }
             }
         }
         let total = try search.database.number(
             sql: "SELECT sum(count) FROM run_counts WHERE namespace = \(search.namespace)")
-        if total > Self.searchedRunCountMax { response.isPartial = true }
-        if !response.workflowIDs.isEmpty {
-            response.query = "WorkflowId IN (\(response.workflowIDs.map(Explanation.quoted).joined(separator: ", ")))"
+        if total > Self.searchedRunCountMax { found.isPartial = true }
+        return found.response(suggesting: try suggestions())
+    }
+
+    /// Takes the best matches of each shard.
+    static func merge(_ parts: [SearchWorkflowsResponse]) -> SearchWorkflowsResponse {
+        var found = Found()
+        for id in Array(interleaving: parts.map(\.workflowIDs)) where !found.isPartial { found.add(id) }
+        if parts.contains(where: \.isPartial) { found.isPartial = true }
+        let queries = Array(interleaving: parts.map(\.otherQueries)).merged(by: { UTF8Key($0) }) { _, _ in }
+        return found.response(suggesting: Array(queries.prefix(2 * suggestionCountMax)))
+    }
+
+    private struct Found {
+        var isPartial = false
+        private var ids: [String] = []
+        private var known: Set<UTF8Key> = []
+        private var byteCount = 0
+
+        mutating func add(_ id: String) {
+            guard known.insert(UTF8Key(id)).inserted else { return }
+            byteCount += id.utf8.count
+            isPartial = known.count > foundIDCountMax || byteCount > foundByteCountMax
+            if !isPartial { ids.append(id) }
         }
-        return response
+
+        func response(suggesting queries: [String]) -> SearchWorkflowsResponse {
+            let query = ids.isEmpty ? "" : "WorkflowId IN (\(ids.map(Explanation.quoted).joined(separator: ", ")))"
+            return SearchWorkflowsResponse(workflowIDs: ids, query: query, isPartial: isPartial, otherQueries: queries)
+        }
     }
 
     private func contains(_ column: SQL) -> SQL { "instr(lower(\(column)), lower(\(.text(text))))" }

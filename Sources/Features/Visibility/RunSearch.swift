@@ -19,6 +19,17 @@ struct SearchScope: Sendable {
     /// The name of the namespace, and what this group has of it.
     var name = ""
     var range = HashRange.whole
+    var owned = OwnedRows(nil)
+}
+
+extension SearchScope {
+    init(_ kind: RunKind, of namespace: Namespace, in engine: ExecutionMachine, pollers: Pollers? = nil) {
+        self.init(
+            namespace: kind.section(of: namespace.number),
+            expiryMilliseconds: namespace.expiry(at: engine.newestMilliseconds),
+            registered: namespace.record.searchAttributes, group: engine.group, pollers: pollers, name: namespace.name,
+            range: namespace.range, owned: OwnedRows(namespace))
+    }
 }
 
 /// Finds the runs of one namespace in the store, within one read transaction.
@@ -44,15 +55,18 @@ struct RunSearch {
 
     init(_ database: StateDatabase, _ scope: SearchScope) { (self.database, self.scope) = (database, scope) }
 
+    /// The condition holds for no stray.
     func condition(_ filter: FilterSyntax) throws(StorageError) -> Result<Condition, FilterProblem> {
-        let names = try AttributeNames(of: filter, registered: scope.registered, namespace: scope.namespace, database)
+        let names = try AttributeNames(of: filter, in: scope, database)
         var stuck = StuckGroups()
         if let pollers = scope.pollers {
             stuck = StuckGroups(try WaitSurvey(of: [scope.namespace.namespace], pollers, group: scope.group, database))
         }
         let result = Result { () throws(FilterProblem) in try Condition(filter, stuck: stuck, names.attribute) }
         guard case .success(let condition) = result else { return result }
-        return .success(try tellingPauses(in: resolvingShortIDs(in: condition)))
+        let resolved = try tellingPauses(in: resolvingShortIDs(in: condition))
+        guard scope.owned.hasStrays else { return .success(resolved) }
+        return .success(.all(resolved.conjuncts + [.term(Term(subject: .isOwned(scope.owned)))]))
     }
 
     // MARK: - Lists

@@ -11,6 +11,9 @@ struct SQL: ExpressibleByStringInterpolation, StringInterpolationProtocol, Senda
     init(stringInterpolation: SQL) { self = stringInterpolation }
     init(literalCapacity: Int, interpolationCount: Int) {}
 
+    /// Whether a row with a `workflow_id` is no stray.
+    init(_ owned: OwnedRows) { (text, values) = owned.hasStrays ? (OwnedRows.ofState, owned.values) : ("1", []) }
+
     /// The columns from which `RunReader` makes a run.
     static var runColumns: SQL {
         var columns: SQL = ""
@@ -78,6 +81,7 @@ extension Term.Subject {
                 WHERE namespace = r.namespace AND workflow_id = r.workflow_id AND closed_ms >= r.closed_ms AND run > r.run
                 AND superseded < 2)))
                 """)
+        case .isOwned(let rows): return SQL(rows)
         case .waits: return "r.status = 1"
         case .wait(let condition):
             return

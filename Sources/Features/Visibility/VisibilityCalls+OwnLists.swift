@@ -10,46 +10,78 @@ import RaftoralWorkflows
 // `ListWorkflows` of Raftoral's own API.
 extension VisibilityCalls {
     /// Runs on a page of `ListWorkflows`, unless the caller asks for another number.
-    private static let summaryCountDefault: UInt32 = 100
+    fileprivate static let summaryCountDefault: UInt32 = 100
     /// Runs on a page of `ListWorkflows`.
-    private static let summaryCountMax: UInt32 = 1000
+    fileprivate static let summaryCountMax: UInt32 = 1000
 
     func listWorkflows(_ call: any ServiceCall, _ request: ListWorkflowsRequest) {
-        guard request.pageSize <= Self.summaryCountMax else {
-            return call.fail(.invalidArgument, "page_size is above \(Self.summaryCountMax)")
-        }
+        guard let listing = request.listing(for: call) else { return }
         let after = request.query.isEmpty ? RunID(request.pageToken) : nil
         let position = request.query.isEmpty ? nil : ListPosition(hexadecimal: request.pageToken)
         // The page before may have come from a group that this one has split from.
         let isOfThisLog = after.map { $0.group >= .firstWorkflows && $0.group <= workflows.group.id } ?? false
         guard request.pageToken.isEmpty || isOfThisLog || position != nil else {
-            return call.fail(
-                .invalidArgument, "page_token '\(request.pageToken.prefix(100))' is not one that ListWorkflows gave")
+            let reason = "page_token '\(request.pageToken.prefix(100))' is not one that ListWorkflows gave"
+            // Only a replica that has caught up knows whether the namespace is spread by now.
+            return workflows.read(for: call) { _ in call.fail(.invalidArgument, reason) }
         }
-        guard let filter = filter(request.query, call) else { return }
         let limits = workflows.node.limits
         let scanCount = limits.workflow.listScanCountMax
-        let empty = SummaryPage(
-            countMax: Int(request.pageSize == 0 ? Self.summaryCountDefault : request.pageSize),
-            byteCountMax: limits.wire.messageByteCountMax)
-        let asked = request.conditions
-        search(filter, in: request.namespaceName, for: call) { search, condition throws(StorageError) in
+        let empty = SummaryPage(countMax: listing.limit, byteCountMax: limits.wire.messageByteCountMax)
+        search(listing.filter, in: request.namespaceName, for: call) { search, filter throws(StorageError) in
+            let condition = Condition.all(filter.conjuncts + listing.conditions)
             if request.onlyCount {
-                let total = try search.count(.all(condition.conjuncts + asked)).values.reduce(0, +)
+                let total = try search.count(condition).values.reduce(0, +)
                 return ListWorkflowsResponse(count: WorkflowCount(total: UInt64(clamping: total))).encoded()
             }
             var page = empty
             let token =
                 request.query.isEmpty
-                ? try search.listByStart(.all(asked), before: after?.index, scanCount: scanCount, &page)?.description
-                : try search.list(.all(condition.conjuncts + asked), after: position, &page)?.hexadecimal
+                ? try search.listByStart(condition, before: after?.index, scanCount: scanCount, &page)?.description
+                : try search.list(condition, after: position, &page)?.encoded().hexadecimal
             return ListWorkflowsResponse(workflows: page.summaries, nextPageToken: token ?? "").encoded()
         }
     }
 }
 
-extension ListWorkflowsRequest {
-    fileprivate var conditions: [Condition] {
+extension Router {
+    /// Answers for a spread namespace.
+    func mergeWorkflows(_ call: any ServiceCall, _ request: ListWorkflowsRequest) {
+        guard request.onlyCount else {
+            return mergeList(call, request) { token in
+                let text = String(decoding: token, as: UTF8.self)
+                let position =
+                    request.query.isEmpty
+                    ? RunID(text).map { ListPosition(before: $0.index) } : ListPosition(hexadecimal: text)
+                return position?.encoded()
+            }
+        }
+        var unpaged = request
+        unpaged.pageToken = ""
+        callShards(of: request.namespaceName, for: call, timeout: nil) { _ in
+            unpaged
+        } completion: { result in
+            guard let shards = call.accept(result, in: request.namespaceName) else { return }
+            let total = shards.compactMap(\.answer.count?.total).reduce(0, &+)
+            call.respond(ListWorkflowsResponse(count: WorkflowCount(total: total)))
+        }
+    }
+}
+
+extension ListWorkflowsRequest: ListRequest {
+    func listing(for call: any ServiceCall) -> Listing? {
+        let countMax = VisibilityCalls.summaryCountMax
+        guard call.accept(unless: pageSize > countMax ? "page_size is above \(countMax)" : nil),
+            let filter = call.accept(query: query)
+        else { return nil }
+        return Listing(
+            filter: filter, conditions: conditions, isByStart: query.isEmpty,
+            pageSize: Int32(pageSize == 0 ? VisibilityCalls.summaryCountDefault : pageSize),
+            token: Array(pageToken.utf8)
+        ) { WorkflowSummary($0, checkpointCount: $1).encoded() }
+    }
+
+    private var conditions: [Condition] {
         let statuses = (1...7).map(Temporal.WorkflowExecutionStatus.init(rawValue:)).filter {
             $0.workflowStatus == status
         }
@@ -96,6 +128,16 @@ extension RunSearch {
     func listByStart(
         _ condition: Condition, before: LogIndex?, scanCount: Int, _ page: inout SummaryPage
     ) throws(StorageError) -> RunID? {
+        try listByStart(condition, before: before, scanCount: scanCount, while: { !page.isFull }) {
+            page.add($0, checkpointCount: $1)
+        }
+    }
+
+    /// - Parameter take: gets each run with its checkpoint count, and returns false to leave it for the next page.
+    func listByStart(
+        _ condition: Condition, before: LogIndex?, scanCount: Int, while hasRoom: () -> Bool,
+        _ take: (Execution, Int64) -> Bool
+    ) throws(StorageError) -> RunID? {
         let all = try RunPlanner(self).everything
         let source: SQL =
             if condition.ends.lowest == RunTables.openMilliseconds {
@@ -116,10 +158,10 @@ extension RunSearch {
         let reader = RunReader(database, group: scope.group)
         var (last, visitedCount): (RunID?, Int) = (nil, 0)
         while try runs.step() {
-            if last != nil, page.isFull || visitedCount >= scanCount { return last }
+            if last != nil, !hasRoom() || visitedCount >= scanCount { return last }
             try check.bind([.integer(runs.integer(0))])
             if try check.step(), let run = try reader.decodableRun(from: check),
-                !page.add(run, checkpointCount: check.integer(4))
+                !take(run, check.integer(4))
             {
                 return last
             }
@@ -130,11 +172,11 @@ extension RunSearch {
 }
 
 extension ListPosition {
-    fileprivate var hexadecimal: String { encoded().map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined() }
+    /// The position in a list by start.
+    init(before run: LogIndex) { self.init(firstPageIndex: run, run: run) }
 
     fileprivate init?(hexadecimal text: String) {
-        let digits = text.prefix(256).compactMap(\.hexDigitValue)
-        self.init(token: stride(from: 1, to: digits.count, by: 2).map { UInt8(digits[$0 - 1] << 4 | digits[$0]) })
-        guard hexadecimal == text else { return nil }
+        guard let bytes = [UInt8](hexadecimal: ArraySlice(text.utf8.prefix(256))) else { return nil }
+        self.init(token: bytes)
     }
 }

@@ -13,19 +13,20 @@ struct VisibilityCalls {
     /// Of the runs that it lists and counts.
     var kind = RunKind.workflow
 
-    /// Runs on one page of a list of Temporal's API.
-    private static let pageSizeMax = 1_000
-    /// A page ends with the run that exceeds this.
-    private static let pageByteCount = 1 << 20
+    static var temporalLists: [any ListRequest.Type] {
+        [
+            Temporal.ListWorkflowExecutionsRequest.self, Temporal.ListOpenWorkflowExecutionsRequest.self,
+            Temporal.ListClosedWorkflowExecutionsRequest.self, Temporal.ScanWorkflowExecutionsRequest.self,
+            Temporal.ListActivityExecutionsRequest.self, Temporal.ListNexusOperationExecutionsRequest.self,
+        ]
+    }
 
     func register(on router: Router) {
         router.serve(describeWorkflowExecution)
-        router.serve(listWorkflows)
-        router.serve(listWorkflowExecutions)
-        router.serve(countWorkflowExecutions)
-        router.serve(listOpen)
-        router.serve(listClosed)
-        router.serve(scanWorkflowExecutions)
+        router.serve(listWorkflows).whenSpread = { [unowned router] in router.mergeWorkflows($0, $1) }
+        for type in Self.temporalLists { serve(type, on: router) }
+        router.serve(listShard)
+        router.serve(countWorkflowExecutions, merging: Self.sum)
         router.serve(getSearchAttributes)
         router.serve(listSearchAttributes)
         router.serve(addSearchAttributes)
@@ -36,28 +37,29 @@ struct VisibilityCalls {
         router.serve(describeWorker)
     }
 
-    func listWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.ListWorkflowExecutionsRequest) {
-        guard let filter = filter(request.query, call) else { return }
-        list(filter, in: request.namespaceName, pageSize: request.pageSize, token: request.nextPageToken, for: call)
+    private func serve<Request: ListRequest>(_: Request.Type, on router: Router) {
+        let route = router.serve { (call, request: Request) in
+            guard let listing = request.listing(for: call) else { return }
+            Self(workflows: workflows, kind: listing.kind).list(listing, in: request.namespaceName, for: call)
+        }
+        route.whenSpread = { [unowned router] in router.mergeList($0, $1) }
     }
 
-    /// Answers with one page of the runs that match. The responses of all list calls have the same fields.
-    /// - Parameter row: encodes what the list says of one run.
-    func list(
-        _ filter: FilterSyntax = FilterSyntax(), and others: [Condition] = [], in namespace: String, pageSize: Int32,
-        token: [UInt8], for call: any ServiceCall,
-        row: @escaping @Sendable (Execution) -> [UInt8] = { $0.info.encoded() }
-    ) {
-        let limit = pageSize > 0 ? min(Int(pageSize), Self.pageSizeMax) : Self.pageSizeMax
-        let position = ListPosition(token: token)
-        guard token.isEmpty || position != nil else { return call.refusePageToken(of: "this cluster") }
-        search(filter, in: namespace, for: call) { search, condition throws(StorageError) in
+    /// Answers with one page of the runs that match.
+    private func list(_ listing: Listing, in namespace: String, for call: any ServiceCall) {
+        let (limit, position) = (listing.limit, ListPosition(token: listing.token))
+        guard listing.token.isEmpty || position != nil else {
+            // Only a replica that has caught up knows whether the namespace is spread by now.
+            return workflows.read(for: call) { _ in call.refusePageToken(of: "this cluster") }
+        }
+        search(listing.filter, in: namespace, for: call) { search, condition throws(StorageError) in
             var (page, count) = ([UInt8](), 0)
-            let next = try search.list(.all(condition.conjuncts + others), after: position, expectedCount: limit) {
-                run, _ in
-                page.appendField(ListField.executions, row(run))
+            let next = try search.list(
+                .all(condition.conjuncts + listing.conditions), after: position, expectedCount: limit
+            ) {
+                page.appendField(ListField.executions, listing.row($0, $1))
                 count += 1
-                return count < limit && page.count <= Self.pageByteCount
+                return count < limit && page.count <= Listing.pageByteCount
             }
             return page + Temporal.ListWorkflowExecutionsResponse(nextPageToken: next?.encoded() ?? []).encoded()
         }
@@ -75,11 +77,14 @@ struct VisibilityCalls {
             var response = Temporal.CountWorkflowExecutionsResponse(count: counts.values.reduce(0, +))
             guard filter.isGroupedByStatus else { return response.encoded() }
             response.groups = counts.ordered { $0.key < $1.key }.map { status, count in
-                let name = Temporal.WorkflowExecutionStatus(rawValue: Int32(clamping: status)).name
-                return .init(groupValues: [.init(text: name, type: "Keyword")], count: count)
+                .init(groupValues: Self.groupValues(of: status), count: count)
             }
             return response.encoded()
         }
+    }
+
+    static func groupValues(of status: Int64) -> [Temporal.Payload] {
+        [.init(text: Temporal.WorkflowExecutionStatus(rawValue: Int32(clamping: status)).name, type: "Keyword")]
     }
 
     /// Answers with what `query` encodes.
@@ -99,11 +104,7 @@ struct VisibilityCalls {
         func scan(_ pollers: Pollers?) {
             let engine = workflows.engine
             guard let namespace = engine.namespaces[name] else { return call.failForUnknownNamespace(name) }
-            let scope = SearchScope(
-                namespace: kind.section(of: namespace.number),
-                expiryMilliseconds: namespace.expiry(at: engine.newestMilliseconds),
-                registered: namespace.record.searchAttributes, group: workflows.group.id, pollers: pollers,
-                name: namespace.name, range: namespace.range)
+            let scope = SearchScope(kind, of: namespace, in: engine, pollers: pollers)
             workflows.runs.scan(for: call, of: namespace.number) {
                 database throws(StorageError) -> Result<Output, FilterProblem> in
                 let search = RunSearch(database, scope)
@@ -130,7 +131,7 @@ struct VisibilityCalls {
 
     /// Nil: the call has failed.
     func filter(_ query: String, _ call: any ServiceCall) -> FilterSyntax? {
-        call.accept(Result { () throws(FilterProblem) in try FilterSyntax(query) })
+        call.accept(query: query)
     }
 }
 
@@ -139,6 +140,10 @@ extension ServiceCall {
     func accept<Value>(_ result: Result<Value, FilterProblem>) -> Value? {
         if case .failure(let problem) = result { fail(.invalidArgument, problem.message) }
         return try? result.get()
+    }
+
+    func accept(query: String) -> FilterSyntax? {
+        accept(Result { () throws(FilterProblem) in try FilterSyntax(query) })
     }
 
     func refusePageToken(of list: String) {

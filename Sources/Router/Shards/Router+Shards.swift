@@ -52,6 +52,22 @@ extension Router {
         routeToGroup(call, request, route, by: CallRouting(target), byteCount: byteCount)
     }
 
+    /// As `callShards`, for the one shard of the request's namespace that has the hash.
+    package func callShard<Request: MethodRequest>(
+        at hash: UInt64, _ request: Request, for client: any ServiceCall,
+        completion: @escaping (Result<ShardAnswer<Request.Answer>, GRPCStatus>) -> Void
+    ) {
+        var (range, group) = (HashRange.whole, GroupID.firstWorkflows)
+        let call = LocalCall<Request.Answer>(for: client) { result in
+            completion(result.map { ShardAnswer(range: range, group: group, answer: $0) })
+        }
+        call.onShard = { (range, group) = ($0, $1) }
+        client.onCancel = { [weak call] in call?.giveUp(GRPCStatus(.cancelled, "the caller was cancelled")) }
+        var routing = CallRouting(.shard(request.namespaceName, hash: hash))
+        routing.shardNeed = .steadyRange
+        _ = begin(call, request, by: routing, timeout: nil)
+    }
+
     /// Asks all shards at once, and fails as soon as one does. The answers are in order, and have each hash once, even during a split.
     /// A shard may get its request several times. Returns what cancels the calls.
     /// - Parameter client: as above. It counts for its quota at the home, and its cancellation ends the calls.

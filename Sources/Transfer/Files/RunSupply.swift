@@ -35,7 +35,7 @@ final class RunSupply: @unchecked Sendable {
     /// Returns nil at the end.
     let next: () throws -> ExportRunsResponse?
 
-    init(_ selection: FileSelection, disk: any Disk, openBackup: BackupOpener) throws {
+    init(_ selection: FileSelection, disk: any Disk, openBackup: @escaping BackupOpener) throws {
         let path = selection.path
         guard selection.query.isEmpty || selection.workflowID.isEmpty else {
             throw TransferFailure("give --query or --workflow-id, not both")
@@ -63,29 +63,8 @@ final class RunSupply: @unchecked Sendable {
         return start == magic
     }
 
-    /// Finds the file of the namespace's group. While a split ends, the higher of two groups has the newer runs.
-    private static func open(
-        _ selection: FileSelection, _ disk: any Disk, _ opener: BackupOpener, first request: ExportRunsRequest?
-    ) throws -> (read: (ExportRunsRequest) throws -> ExportRunsResponse, first: ExportRunsResponse?) {
-        guard let manifest = try BackupManifest.load(from: selection.path, disk: disk) else {
-            let read = try opener(selection.path)
-            return (read, try request.map(read))
-        }
-        let likely = try MembershipState(decoding: manifest.directory).group(ofNamespace: selection.namespace)
-        let groups = manifest.parts.map(\.group).ordered { $0 > $1 }
-        // Group 1 is also the hint for a name that the manifest does not know.
-        let hinted = groups.filter { $0 == likely && $0 != .firstWorkflows }
-        for group in hinted + groups.filter({ !hinted.contains($0) }) {
-            let read = try opener(manifest.file(of: group, in: selection.path, disk: disk))
-            do { return (read, try request.map(read)) } catch {
-                guard (error as? GRPCStatus)?.code == .notFound else { throw error }
-            }
-        }
-        throw GRPCStatus(
-            .notFound, "none of its groups has the namespace '\(selection.namespace)': check --from-namespace")
-    }
-
-    private static func backup(_ selection: FileSelection, _ disk: any Disk, _ opener: BackupOpener) throws -> () throws
+    private static func backup(_ selection: FileSelection, _ disk: any Disk, _ opener: @escaping BackupOpener) throws
+        -> () throws
         ->
         ExportRunsResponse?
     {
@@ -102,13 +81,10 @@ final class RunSupply: @unchecked Sendable {
                     "cannot import from the backup \(selection.path): \(reason)")
             }
         }
-        var pages = ExportPages(namespace: selection.namespace, query: selection.filter, scope: .families)
         // A wrong namespace or query must fail before the import begins.
-        let (read, firstPage) = try explained { try Self.open(selection, disk, opener, first: pages.request) }
-        var first = firstPage
+        var pages = try explained { try BackupPages(selection, disk, opener) }
         return {
-            guard let answer = try first.take() ?? explained({ try pages.request.map(read) }) else { return nil }
-            var page = pages.take(answer)
+            guard var page = try explained({ try pages.next() }) else { return nil }
             // A run that the backup shows as held may have been released since.
             for place in page.runs.indices { page.runs[place].stage = .copied }
             return page

@@ -10,6 +10,9 @@ extension ImportTarget {
     /// How often a run is uploaded when new leaders lack its pieces.
     private static let uploadCount = 10
 
+    /// Throws if the namespace takes no import at all.
+    func checkNamespace() async throws { try await call(CheckRunsRequest(namespace: namespace)) }
+
     /// Says what `importRuns` would make of the runs, and changes nothing.
     package func check(_ runs: [TransferredRun]) async throws -> [ImportResult] {
         try await send(runs) { CheckRunsRequest(namespace: namespace, importID: record.id, runs: $0, uploadID: $1) }

@@ -101,17 +101,20 @@ package enum Notice: Int64, Sendable {
     /// The largest first.
     /// - Parameter milliseconds: runs that have ended before this time are left out.
     package func groups(
-        in namespace: Namespace.Number, since milliseconds: Int64, runCount: Int, _ database: StateDatabase
+        in namespace: Namespace.Number, since milliseconds: Int64, runCount: Int, owned: OwnedRows,
+        _ database: StateDatabase
     ) throws(StorageError) -> [Group] {
         var (places, groups): ([[UTF8Key]: Int], [Group]) = ([:], [])
         // Release 0.3.0 may have used this store during an upgrade, and removes no notice when a run ends.
         try database.each(
             """
             SELECT poll, pin, run, event \(Self.rows) AND priority = ? AND due_ms >= ?
-            AND EXISTS (SELECT 1 FROM run_states s WHERE s.run = run_tasks.run AND s.closed_ms = run_tasks.due_ms)
+            AND EXISTS (SELECT 1 FROM run_states s WHERE s.run = run_tasks.run AND s.closed_ms = run_tasks.due_ms AND \(OwnedRows.ofState))
             ORDER BY due_ms, run, event LIMIT ?
             """,
-            [.int(namespace), .integer(rawValue), .integer(milliseconds), .integer(Self.noticeCountMax)]
+            [.int(namespace), .integer(rawValue), .integer(milliseconds)] + owned.values + [
+                .integer(Self.noticeCountMax)
+            ]
         ) { row in
             let key = [UTF8Key(row.text(0)), UTF8Key(row.text(1))]
             let place = places[key] ?? groups.count

@@ -4,6 +4,7 @@ import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralRouter
 import RaftoralStorage
+import RaftoralTransport
 import RaftoralWorkflows
 
 /// `ResendCallbacks`: finds the runs with callbacks that were given up, and proposes one entry for each.
@@ -18,15 +19,40 @@ struct CallbackResends {
 
     let workflows: Workflows
 
-    func serve(_ call: any ServiceCall, _ request: ResendCallbacksRequest) {
+    func register(on router: Router) {
+        router.serve(serve).whenSpread = { [unowned router] call, request in
+            let name = request.namespaceName
+            if !request.workflowID.isEmpty {
+                router.pass(call, request, to: .shard(name, hash: StableHash.workflow(request.workflowID, in: name)))
+            } else if request.run.isEmpty {
+                router.passInTurn(call, request, by: \.pageToken.tokenBytes, next: \.nextPageToken.tokenBytes)
+            } else {
+                Self.search(request, for: call, router)
+            }
+        }
+    }
+
+    /// Only the shard that has the run does not answer `NOT_FOUND`.
+    private static func search(_ request: ResendCallbacksRequest, for call: any ServiceCall, _ router: Router) {
+        router.surveyShards(of: request.namespaceName, for: call, timeout: nil) { _ in
+            request
+        } completion: { shards in
+            func rank(_ result: Result<ResendCallbacksResponse, GRPCStatus>) -> Int {
+                if case .failure(let status) = result { status.code == .notFound ? 0 : 1 } else { 2 }
+            }
+            if let best = shards.map(\.answer).max(by: { rank($0) < rank($1) }) { call.complete(best) }
+        }
+    }
+
+    private func serve(_ call: any ServiceCall, _ request: ResendCallbacksRequest) {
         guard let after = request.pageToken.isEmpty ? 0 : Int64(request.pageToken).flatMap({ UInt64(exactly: $0) })
         else {
             return call.fail(.invalidArgument, "page_token is not from this call: begin again without a token")
         }
         workflows.read(request.namespaceName, for: call) { namespace in
-            let (number, group) = (namespace.number, workflows.group.id)
+            let (number, group, owned) = (namespace.number, workflows.group.id, OwnedRows(namespace))
             workflows.runs.scan(for: call, of: number) { database throws(StorageError) in
-                try Self.page(request, after: LogIndex(after), in: number, group, database)
+                try Self.page(request, after: LogIndex(after), in: number, group, owned, database)
             } completion: { page in
                 guard let page else {
                     return call.fail(.notFound, "workflow not found for ID: \(request.workflowID.prefix(255))")
@@ -39,7 +65,7 @@ struct CallbackResends {
     /// Returns nil if the namespace does not have the run that the request names.
     private static func page(
         _ request: ResendCallbacksRequest, after: LogIndex, in namespace: Namespace.Number, _ group: GroupID,
-        _ database: StateDatabase
+        _ owned: OwnedRows, _ database: StateDatabase
     ) throws(StorageError) -> Page? {
         let reader = RunReader(database, group: group)
         let origin =
@@ -48,6 +74,7 @@ struct CallbackResends {
         var page = Page()
         func add(_ index: LogIndex) throws(StorageError) -> Bool {
             guard case .success(let run)? = try reader.runWithoutEvents(index), run.state.namespace == namespace,
+                owned.contains(id: run.request.workflowID),
                 request.workflowID.isEmpty || request.workflowID.isExactly(run.request.workflowID)
             else { return false }
             let resend = ExecutionCommand.ResendCallbacks(run: index, origin: origin, dismisses: request.dismisses)
@@ -85,5 +112,12 @@ struct CallbackResends {
                 if openCount == 0, call.succeeded(outcome) != nil { call.respond(response) }
             }
         }
+    }
+}
+
+extension String {
+    fileprivate var tokenBytes: [UInt8] {
+        get { Array(utf8) }
+        set { self = String(decoding: newValue, as: UTF8.self) }
     }
 }

@@ -3,42 +3,41 @@ import RaftoralRouter
 import RaftoralTemporalMessages
 
 // The list calls that Temporal had before `ListWorkflowExecutions`. The Go and Java SDKs still offer them.
-extension VisibilityCalls {
-    func listOpen(_ call: any ServiceCall, _ request: Temporal.ListOpenWorkflowExecutionsRequest) {
-        guard call.accept(unless: request.startTimeFilter?.problem) else { return }
-        var conditions = [Condition.status(in: [.running])] + (request.startTimeFilter?.conditions(.start) ?? [])
-        switch request.filters {
+extension Temporal.ListOpenWorkflowExecutionsRequest: ListRequest {
+    func listing(for call: any ServiceCall) -> Listing? {
+        guard call.accept(unless: startTimeFilter?.problem) else { return nil }
+        var conditions = [Condition.status(in: [.running])] + (startTimeFilter?.conditions(.start) ?? [])
+        switch filters {
         case .executionFilter(let filter): conditions += filter.conditions
         case .typeFilter(let filter): conditions.append(.column(.type, is: filter.name))
         case nil: break
         }
-        list(
-            and: conditions, in: request.namespaceName, pageSize: request.maximumPageSize, token: request.nextPageToken,
-            for: call)
+        return Listing(conditions: conditions, pageSize: maximumPageSize, token: nextPageToken)
     }
+}
 
-    func listClosed(_ call: any ServiceCall, _ request: Temporal.ListClosedWorkflowExecutionsRequest) {
-        guard call.accept(unless: request.startTimeFilter?.problem) else { return }
-        if case .statusFilter(let filter) = request.filters, filter.status == .unspecified || filter.status == .running
-        {
-            return call.fail(.invalidArgument, "StatusFilter must be specified and must be not Running.")
+extension Temporal.ListClosedWorkflowExecutionsRequest: ListRequest {
+    func listing(for call: any ServiceCall) -> Listing? {
+        guard call.accept(unless: startTimeFilter?.problem) else { return nil }
+        if case .statusFilter(let filter) = filters, filter.status == .unspecified || filter.status == .running {
+            call.fail(.invalidArgument, "StatusFilter must be specified and must be not Running.")
+            return nil
         }
         var conditions =
-            [Condition.status(in: [.running], isNegated: true)] + (request.startTimeFilter?.conditions(.close) ?? [])
-        switch request.filters {
+            [Condition.status(in: [.running], isNegated: true)] + (startTimeFilter?.conditions(.close) ?? [])
+        switch filters {
         case .executionFilter(let filter): conditions += filter.conditions
         case .typeFilter(let filter): conditions.append(.column(.type, is: filter.name))
         case .statusFilter(let filter): conditions.append(.status(in: [filter.status]))
         case nil: break
         }
-        list(
-            and: conditions, in: request.namespaceName, pageSize: request.maximumPageSize, token: request.nextPageToken,
-            for: call)
+        return Listing(conditions: conditions, pageSize: maximumPageSize, token: nextPageToken)
     }
+}
 
-    func scanWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.ScanWorkflowExecutionsRequest) {
-        guard let filter = filter(request.query, call) else { return }
-        list(filter, in: request.namespaceName, pageSize: request.pageSize, token: request.nextPageToken, for: call)
+extension Temporal.ScanWorkflowExecutionsRequest: ListRequest {
+    func listing(for call: any ServiceCall) -> Listing? {
+        call.accept(query: query).map { Listing(filter: $0, pageSize: pageSize, token: nextPageToken) }
     }
 }
 

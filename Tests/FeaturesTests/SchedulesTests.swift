@@ -17,6 +17,7 @@ final class ScheduleBench {
     init(level: UInt32 = Version.protocolLevel) throws {
         engine.begin(level: level, requestKey: SipKey(low: 1, high: 2), at: 0)
         schedules = try Schedules(nil, in: engine)
+        engine.components = [schedules]
     }
 
     var progress: ScheduleProgress { schedules["s", in: 0]?.progress ?? .init(policies: .init(), state: .init()) }

@@ -1,10 +1,11 @@
 // grow: what it costs a server that speaks Temporal's gRPC API to hold many or large workflows. The Python files here run it.
 //
 //   cc -O2 -o grow grow.c -lnghttp2 -lpthread        (Debian: apt-get install gcc libnghttp2-dev)
-//   ./grow [options] HOST:PORT MODE N
+//   ./grow [options] HOST:PORT[,HOST:PORT...] MODE N
 //
 // One thread is client and worker at once, with a sticky queue as the SDKs have. The worker keeps no state: it decides from
 // the new events of a task. A second thread watches for stalls. Prints "name: value" lines.
+// With several addresses it is one worker at each, with its own polls and sticky queue. All other calls go to them in turn.
 // Exit code: 0 all N were done and right; 1 the server refused, lost or miscounted something; 2 wrong use.
 //
 //   waiting N    starts N runs; each does -a activities, then waits for a signal, with a timer of 30 days
@@ -47,7 +48,7 @@
 
 static const char *namespace = "default", *prefix = "grow", *dataDirectory, *signalName = "end";
 static long total, span, first, activityCount = 3, payloadBytes = 1024, signalCount = 1250, width = 2000;
-static long concurrency = 200, pollerCount = 32, queueCount = 1, leadSeconds = 30, patience = 30;
+static long concurrency = 200, pollerCount = 32, queueCount = 1, workerCount = 1, leadSeconds = 30, patience = 30;
 static long serverPID, runsPerSecond;
 static int ownPID;
 static bool isIncompressible, hasDistinctResults, rejectsDuplicates, showsTenths, logsAnswers, logsRequests, isOpenLoop, isSticky = true;
@@ -195,6 +196,7 @@ static char firstProblem[400], identity[48];
 
 static Run *runAt(long run) { return run >= first && run < first + (span ? span : total) ? &runs[run - first] : NULL; }
 #define ID "%s-%08ld"
+#define STICKY "%s-own-%ld"
 #define QUEUE "%s-queue-%ld"
 
 #define runNumber(execution) idNumber(get(execution, 1))
@@ -342,7 +344,7 @@ static void beginRun(long run) {
 /// What is new in a workflow task.
 typedef struct {
   Buffer token, execution;
-  long run, seenEventID, activityCount, lastStep, timerCount, noteCount;
+  long run, worker, seenEventID, activityCount, lastStep, timerCount, noteCount;
   bool isStart, mustEnd, mustStartChild, isEnd, isAtRest;
 } Task;
 
@@ -473,7 +475,7 @@ static void continueTask(Task *task, Field history, Field nextPage) {
   decide(task, &request);
   putText(&request, 3, "%s", identity);
   if (isSticky) {
-    putText(&queue, 1, "%s-sticky", identity);
+    putText(&queue, 1, STICKY, identity, task->worker);
     putNumber(&queue, 2, 2);
     putMessage(&sticky, 1, &queue);
     putDuration(&sticky, 2, 10000);
@@ -488,16 +490,17 @@ static void didGetPage(Call *call, Field answer) {
 }
 
 enum { STICKY_QUEUE = -1 };
-static void pollTasks(long queue, bool isForActivities);
+static void pollTasks(long worker, long queue, bool isForActivities);
 
 static void didPollWorkflowTask(Call *call, Field answer) {
   Field token = get(answer, 1), execution = get(answer, 2);
-  pollTasks((long)call->context, false);
+  pollTasks(call->run, (long)call->context, false);
   if (call->status != OK || !token.count) return;
   Task *task = calloc(1, sizeof *task);
   put(&task->token, token.bytes, token.count);
   put(&task->execution, execution.bytes, execution.count);
   task->run = runNumber(execution);
+  task->worker = call->run;
   task->seenEventID = get(answer, 4).value;
   continueTask(task, get(answer, 8), get(answer, 9));
 }
@@ -511,7 +514,7 @@ static void didAnswerActivity(Call *call, Field answer) {
 static void didPollActivity(Call *call, Field answer) {
   Field token = get(answer, 1), input = get(answer, 8);
   Buffer request = {0};
-  pollTasks((long)call->context, true);
+  pollTasks(call->run, (long)call->context, true);
   if (call->status != OK || !token.count) return;
   putBytes(&request, 1, token.bytes, token.count);
   long owner, step;
@@ -526,15 +529,32 @@ static void didPollActivity(Call *call, Field answer) {
   begin("RespondActivityTaskCompleted", &request, didAnswerActivity, run, NULL);
 }
 
-static void pollTasks(long queue, bool isForActivities) {
+static void pollTasks(long worker, long queue, bool isForActivities) {
   Buffer request = {0}, name = {0};
   putText(&request, 1, "%s", namespace);
-  if (queue == STICKY_QUEUE) putText(&name, 1, "%s-sticky", identity); else putText(&name, 1, QUEUE, prefix, queue);
+  if (queue == STICKY_QUEUE) putText(&name, 1, STICKY, identity, worker); else putText(&name, 1, QUEUE, prefix, queue);
   putNumber(&name, 2, queue == STICKY_QUEUE ? 2 : 1);
   putMessage(&request, 2, &name);
   putText(&request, 3, "%s", identity);
-  if (isForActivities) begin("PollActivityTaskQueue", &request, didPollActivity, -1, (void *)queue);
-  else begin("PollWorkflowTaskQueue", &request, didPollWorkflowTask, -1, (void *)queue);
+  Call *call = makeCall(isForActivities ? "PollActivityTaskQueue" : "PollWorkflowTaskQueue", &request);
+  call->handler = isForActivities ? didPollActivity : didPollWorkflowTask;
+  call->run = worker;
+  call->context = (void *)queue;
+  if (workerCount > 1) call->connection = &connections[worker];
+  submit(call);
+}
+
+static void startWorker(long worker) {
+  if (mode == JOBS || mode == WORK) {
+    // As many polls as the worker of workflows has of its three kinds together.
+    for (long i = 0; i < 3 * pollerCount || i < queueCount; i++) pollTasks(worker, i % queueCount, true);
+  } else if (mode != BACKLOG && mode != TERMINATE && mode != QUEUE_JOBS && mode != STEPS) {
+    for (long i = 0; isSticky && i < pollerCount; i++) pollTasks(worker, STICKY_QUEUE, false);
+    for (long i = 0; i < pollerCount || i < queueCount; i++) {
+      pollTasks(worker, i % queueCount, false);
+      if (mode == FANOUT || (activityCount && (mode == WAITING || mode == ENDED))) pollTasks(worker, i % queueCount, true);
+    }
+  }
 }
 
 // ---- Modes that drive runs
@@ -552,16 +572,7 @@ static bool drive(void) {
   runs = calloc(span ? span : total, sizeof *runs);
   registerAttribute();
   Usage before = usage();
-  if (mode == JOBS || mode == WORK) {
-    // As many polls as the worker of workflows has of its three kinds together.
-    for (long i = 0; i < 3 * pollerCount || i < queueCount; i++) pollTasks(i % queueCount, true);
-  } else if (mode != BACKLOG && mode != TERMINATE && mode != QUEUE_JOBS && mode != STEPS) {
-    for (long i = 0; isSticky && i < pollerCount; i++) pollTasks(STICKY_QUEUE, false);
-    for (long i = 0; i < pollerCount || i < queueCount; i++) {
-      pollTasks(i % queueCount, false);
-      if (mode == FANOUT || (activityCount && (mode == WAITING || mode == ENDED))) pollTasks(i % queueCount, true);
-    }
-  }
+  for (long worker = 0; worker < workerCount; worker++) startWorker(worker);
   dueTime = mode == TIMERS || mode == ALARMS ? now() + leadSeconds : 0;
   bool isArmed = false, isOffering = isOpenLoop;
   for (lastProgress = now(); now() < (lastProgress > dueTime ? lastProgress : dueTime) + patience; turn()) {
@@ -757,8 +768,15 @@ int main(int count, char **arguments) {
   for (size_t i = 0; i < sizeof noise; i++) noise[i] = isIncompressible ? random() : 'a' + random() % 26;
   ownPID = getpid();
   snprintf(identity, sizeof identity, "%d@grow-worker-host", ownPID);
+  for (const char *comma = address; (comma = strchr(comma, ',')); comma++) workerCount++;
+  if (workerCount > 500) die(2, "there are more than 500 addresses");
+  // Short turns begin the runs evenly, so that a low rate does not come in batches.
+  if (workerCount > 1) { connectionCount = workerCount; turnMilliseconds = 2; }
   connections = calloc(connectionCount, sizeof *connections);
-  for (int i = 0; i < connectionCount; i++) dial(&connections[i]);
+  for (int i = 0; i < connectionCount; i++) {
+    if (workerCount > 1) address = strsep(&arguments[optind], ",");
+    dial(&connections[i]);
+  }
   pthread_t watcher;
   if (serverPID) pthread_create(&watcher, NULL, watchStalls, NULL);
   if (mode == PAGES) return !pages();

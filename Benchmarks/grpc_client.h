@@ -31,14 +31,15 @@ struct Call {
   void (*handler)(Call *, Field answer);  // none: somebody waits for `isOver`
   long run;
   void *context;
+  struct Connection *connection;  // none: the connections take turns
   double firstFailure, retryTime;
   Call *next;
 };
 
-typedef struct { int socket; nghttp2_session *session; Buffer output; size_t sentCount; } Connection;
+typedef struct Connection { int socket; nghttp2_session *session; Buffer output; size_t sentCount; } Connection;
 
 static const char *address;
-static long connectionCount = 8;
+static long connectionCount = 8, turnMilliseconds = 20;
 static Connection *connections;
 static Call *retries;
 static long retryCount;
@@ -72,7 +73,7 @@ static void submitOn(Connection *connection, Call *call) {
 
 static void submit(Call *call) {
   static unsigned turn;
-  submitOn(&connections[turn++ % connectionCount], call);
+  submitOn(call->connection ? call->connection : &connections[turn++ % connectionCount], call);
 }
 
 /// Empties `request`. A method without a slash is one of WorkflowService.
@@ -196,5 +197,5 @@ static void turn(void) {
     *place = call->next;
     submit(call);
   }
-  exchange(connections, connectionCount, 20);
+  exchange(connections, connectionCount, turnMilliseconds);
 }

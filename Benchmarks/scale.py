@@ -1,6 +1,7 @@
 """`make bench-scale`: what the busiest node spends on each workflow of the cluster, with 1, 2 and 4 groups of three nodes.
 
-Each group has one namespace at the same rate, so that batches stay alike. Exits with 1 if 4 groups miss a bound."""
+One namespace with one task queue is spread over all groups. Each group gets the same rate, so that batches stay alike.
+Exits with 1 if 4 groups miss a bound."""
 
 from __future__ import annotations
 
@@ -9,10 +10,10 @@ import contextlib
 import pathlib
 import sys
 import tempfile
-from concurrent.futures import ThreadPoolExecutor
+import time
 from typing import NamedTuple
 
-from growth_nodes import SMALL, Grown, Node, build_grow, run
+from growth_nodes import SMALL, Node, build_grow, run
 from measure import PROGRAMS, ROOT, cpu_seconds, isolate, print_circumstances, table
 
 PROCESSOR_RATIO_MAX = 1 / 3
@@ -36,34 +37,30 @@ def start(folder: pathlib.Path, group_count: int, stack: contextlib.ExitStack) -
             nodes.append(stack.enter_context(Node(program, folder / f"node-{len(nodes)}", "--peers", first.address, "--spare", NO_SPINNING)))
         if group > 1:
             first.command("group", "add")
-        first.command("namespace", "create", f"shop-{group}", "--group", group)
+    first.command("namespace", "create", "shop", "--groups", ",".join(map(str, range(1, group_count + 1))))
     return nodes
 
 
-def measure(folder: pathlib.Path, group_count: int, rate: int, seconds: int) -> Cost:
-    """Every node is the entry of an equal share of the calls. With several groups, all calls enter at another group."""
+def measure(folder: pathlib.Path, group_count: int, rate: int, seconds: int, poll_count: int) -> Cost:
+    """Every node has one worker, and is the entry of an equal share of the other calls."""
     generator = build_grow(folder)
     with contextlib.ExitStack() as stack:
-        nodes, count = start(folder, group_count, stack), rate // 3 * seconds
-
-        def drive(place: int) -> float:
-            options = ("-N", f"shop-{(place // 3 + 1) % group_count + 1}", "-x", f"from-{place}-", "-R", rate // 3)
-            return Grown(generator, nodes[place], "ended", count, *SMALL, *options).seconds
-
-        before = [cpu_seconds(node.process.pid) for node in nodes]
-        with ThreadPoolExecutor(len(nodes)) as pool:
-            duration = max(pool.map(drive, range(len(nodes))))
+        nodes, total = start(folder, group_count, stack), rate * group_count * seconds
+        addresses = ",".join(node.address for node in nodes)
+        before, began = [cpu_seconds(node.process.pid) for node in nodes], time.monotonic()
+        run(generator, *SMALL, "-N", "shop", "-R", rate * group_count, "-P", poll_count, addresses, "ended", total)
+        duration = time.monotonic() - began
         busiest = max(cpu_seconds(node.process.pid) - earlier for node, earlier in zip(nodes, before))
         # The comparison makes every replica store all that it has applied.
         run(nodes[0].program, "cluster", "verify", "--address", nodes[0].address)
-        total = count * len(nodes)
         return Cost(total / duration, busiest * 1e6 / total, max(node.byte_count("*.state") for node in nodes) / total)
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rate", type=int, default=99, help="workflows a second of each group")
+    parser.add_argument("--rate", type=int, default=100, help="workflows a second of each group")
     parser.add_argument("--seconds", type=int, default=30, help="of each measurement")
+    parser.add_argument("--polls", type=int, default=32, help="of each worker and kind")
     arguments = parser.parse_args()
     isolate()
     print_circumstances("Groups")
@@ -72,7 +69,7 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="scale-", dir=ROOT / ".build") as folder:
         for count in (1, 2, 4):
             print(f"measuring {3 * count} nodes", flush=True)
-            costs[count] = measure(pathlib.Path(folder), count, arguments.rate, arguments.seconds)
+            costs[count] = measure(pathlib.Path(folder), count, arguments.rate, arguments.seconds, arguments.polls)
     ratios = {count: (cost.microseconds / costs[1].microseconds, cost.byte_count / costs[1].byte_count) for count, cost in costs.items()}
     table(
         ["groups", "workflows/s", "processor µs", "store bytes", "processor ratio", "store ratio"],

@@ -215,8 +215,6 @@ final class Lobby {
         case .answer: (shard.notice, shard.creditCount) = (TaskNotice(), 0)
         case .failure(let status, _):
             (shard.notice, shard.creditCount) = (TaskNotice(), 0)
-            // A shard that announces tasks and refuses polls must not keep this node busy.
-            shard.retryAt = now + .milliseconds(Self.retryMilliseconds)
             if status.code != .unavailable { mayWait = false }
         }
         if mayWait { waiting.prepend(poll) } else { end(poll, with: outcome) }
@@ -253,7 +251,7 @@ final class Lobby {
             if notice.isBusy {
                 (shard.creditCount, shard.busyUntil) = (1, now + .milliseconds(Self.parkedMillisecondsMax))
             }
-            if notice.lastHash != shard.last { resize(shard, last: notice.lastHash) }
+            resize(shard, last: notice.lastHash)
         case .failure(let status, _):
             (shard.notice, shard.creditCount) = (TaskNotice(), 0)
             shard.retryAt = now + .milliseconds(Self.retryMilliseconds)

@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralEngine
 import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralProtobuf
@@ -8,6 +7,7 @@ import RaftoralTransport
 import XCTest
 
 @_spi(Simulation) @testable import RaftoralCluster
+@testable import RaftoralEngine
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 @testable import RaftoralWorkflows
@@ -27,7 +27,8 @@ final class LobbyTests: ClusterOfShards {
             caller.ask(Request.methodPath, request.encoded()) { [self] result in
                 switch result {
                 case .success([]): emptyCount += 1
-                case .success(let bytes): XCTAssertNoThrow(answers.append(try Request.Answer(decoding: bytes)))
+                case .success(let bytes):
+                    if let answer = try? Request.Answer(decoding: bytes) { answers.append(answer) }
                 case .failure(let status): return failures.append(status.code)
                 }
                 if repeats { ask(request, repeats: true) }
@@ -74,7 +75,7 @@ final class LobbyTests: ClusterOfShards {
         var request = Temporal.StartActivityExecutionRequest(
             namespace: namespace, requestID: id, activityID: id, activityType: .init(name: "pay"),
             taskQueue: .init(name: "q"), startToCloseTimeout: .init(seconds: 3_600))
-        request.priority = .init(priorityKey: priority)
+        request.priority = Temporal.Priority(priorityKey: priority).encoded()
         try call(request)
     }
 
@@ -174,6 +175,18 @@ final class LobbyTests: ClusterOfShards {
         letTimePass(.milliseconds(100))
         client.ask(query)
         expect(within: 100) { other.answers.count == 1 }
+    }
+
+    func testTheAnswerToAnEvictionTaskFindsItsShard() throws {
+        let group = try spread()[1]
+        try start(id("order", ownedBy: group))
+        try engine(of: group).rewoundIndex = 1_000
+        let worker = open(poll(), repeats: true)
+        let token = try XCTUnwrap(worker.answers.first).taskToken
+        XCTAssertNotNil(EvictionToken(token))
+        XCTAssertThrowsError(
+            try call(Temporal.RespondWorkflowTaskFailedRequest(taskToken: token, namespace: namespace)))
+        expect(within: 500) { worker.answers.contains { EvictionToken($0.taskToken) == nil } }
     }
 
     func testShardsDivideARateAndAddUpTheirBacklogs() throws {

@@ -27,7 +27,7 @@ extension ActivityPart {
         invariant(self[index].isWaiting, "only an attempt that waits goes to a worker")
         let (entry, now, check) = (change.index, change.now, run.makeTokenCheck(change))
         let slot = try run.slot.attemptSlot(for: self[index], change.rules)
-        if let slot { run.namespace?.slotCounts.add(1, to: slot, isOfRuns: false) }
+        if let slot { run.namespace?.count(1, for: slot, isOfRuns: false) }
         modify(index) {
             $0.slot = slot
             $0.startedIndex = entry

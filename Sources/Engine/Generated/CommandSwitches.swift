@@ -75,6 +75,7 @@ extension ExecutionCommand {
         case .receiveMessage(let command): type(of: command).requiredLevel
         case .answerMessages(let command): type(of: command).requiredLevel
         case .forgetAnswers(let command): type(of: command).requiredLevel
+        case .allot(let command): type(of: command).requiredLevel
         case .importSchedule(let command): type(of: command).requiredLevel
         case .beginImport(let command): type(of: command).requiredLevel
         case .updateImport(let command): type(of: command).requiredLevel
@@ -158,6 +159,7 @@ extension ExecutionCommand {
         case .receiveMessage(let command): command.runTarget
         case .answerMessages(let command): command.runTarget
         case .forgetAnswers(let command): command.runTarget
+        case .allot(let command): command.runTarget
         case .importSchedule(let command): command.runTarget
         case .beginImport(let command): command.runTarget
         case .updateImport(let command): command.runTarget
@@ -241,6 +243,7 @@ extension ExecutionCommand {
         case .receiveMessage(let command): command.needsNamespace
         case .answerMessages(let command): command.needsNamespace
         case .forgetAnswers(let command): command.needsNamespace
+        case .allot(let command): command.needsNamespace
         case .importSchedule(let command): command.needsNamespace
         case .beginImport(let command): command.needsNamespace
         case .updateImport(let command): command.needsNamespace
@@ -324,6 +327,7 @@ extension ExecutionCommand {
         case .receiveMessage(let command): command.receivers(from: run)
         case .answerMessages(let command): command.receivers(from: run)
         case .forgetAnswers(let command): command.receivers(from: run)
+        case .allot(let command): command.receivers(from: run)
         case .importSchedule(let command): command.receivers(from: run)
         case .beginImport(let command): command.receivers(from: run)
         case .updateImport(let command): command.receivers(from: run)
@@ -407,6 +411,7 @@ extension ExecutionCommand {
         case .receiveMessage(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .answerMessages(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .forgetAnswers(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .allot(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .importSchedule(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .beginImport(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .updateImport(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
@@ -490,6 +495,7 @@ extension ExecutionCommand {
         case .receiveMessage(let command): command.expectedTasks
         case .answerMessages(let command): command.expectedTasks
         case .forgetAnswers(let command): command.expectedTasks
+        case .allot(let command): command.expectedTasks
         case .importSchedule(let command): command.expectedTasks
         case .beginImport(let command): command.expectedTasks
         case .updateImport(let command): command.expectedTasks
@@ -573,6 +579,7 @@ extension ExecutionCommand {
         case .receiveMessage(let command): command.isStoredAtOnce
         case .answerMessages(let command): command.isStoredAtOnce
         case .forgetAnswers(let command): command.isStoredAtOnce
+        case .allot(let command): command.isStoredAtOnce
         case .importSchedule(let command): command.isStoredAtOnce
         case .beginImport(let command): command.isStoredAtOnce
         case .updateImport(let command): command.isStoredAtOnce
@@ -656,6 +663,7 @@ extension ExecutionCommand {
         case .receiveMessage(let command): command.freesSpace
         case .answerMessages(let command): command.freesSpace
         case .forgetAnswers(let command): command.freesSpace
+        case .allot(let command): command.freesSpace
         case .importSchedule(let command): command.freesSpace
         case .beginImport(let command): command.freesSpace
         case .updateImport(let command): command.freesSpace
@@ -739,6 +747,7 @@ extension ExecutionCommand {
         case .receiveMessage(let command): try command.apply(in: engine, &change)
         case .answerMessages(let command): try command.apply(in: engine, &change)
         case .forgetAnswers(let command): try command.apply(in: engine, &change)
+        case .allot(let command): try command.apply(in: engine, &change)
         case .importSchedule(let command): try command.apply(in: engine, &change)
         case .beginImport(let command): try command.apply(in: engine, &change)
         case .updateImport(let command): try command.apply(in: engine, &change)
@@ -955,6 +964,9 @@ extension ExecutionCommand {
     }
     @inlinable package static func forgetAnswers(namespace: UInt32 = 0, keys: [MessageKey] = [], milliseconds: Int64 = 0) -> Self {
         .forgetAnswers(.init(namespace: namespace, keys: keys, milliseconds: milliseconds))
+    }
+    @inlinable package static func allot(changedIndex: LogIndex = 0, hashRange: HashRange = 0, ceilings: [SlotCeiling] = [], endedHandovers: [SlotHandover] = [], storedByteCount: Int64 = 0) -> Self {
+        .allot(.init(changedIndex: changedIndex, hashRange: hashRange, ceilings: ceilings, endedHandovers: endedHandovers, storedByteCount: storedByteCount))
     }
     @inlinable package static func importSchedule(scheduleID: String = "", conflictToken: [UInt8] = [], state: Temporal.ScheduleState? = nil, info: Temporal.ScheduleInfo? = nil, cursorSeconds: Int64 = 0, running: ScheduledRun? = nil, outcome: ScheduleOutcome? = nil) -> Self {
         .importSchedule(.init(scheduleID: scheduleID, conflictToken: conflictToken, state: state, info: info, cursorSeconds: cursorSeconds, running: running, outcome: outcome))

@@ -18,6 +18,8 @@ public final class Namespace {
     var oldestUnseenEndMilliseconds = Int64.max
 
     package internal(set) var slotCounts = SlotCounts()
+    /// Only the leader of a shard with limits has them. They are not replicated.
+    package var usageNotes: UsageNotes?
     /// Nil while the namespace has no deployments and no pinned runs.
     package internal(set) var deployments: Deployments?
     /// Cached size of `record.queues`.

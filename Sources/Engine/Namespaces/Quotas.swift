@@ -9,7 +9,13 @@ extension ExecutionCommand.LimitNamespace: RunlessCommand {
         try Validation.refuse(for: NamespaceLimit.problem(in: limits))
         let namespace = engine.scope
         for (name, value) in limits { namespace.record.limits[name] = value == 0 ? nil : value }
-        namespace.record.reportedByteCount = storedByteCount
+        if !namespace.isSpread {
+            namespace.record.reportedByteCount = storedByteCount
+        } else if let quota = limits[NamespaceLimit.running.rawValue],
+            namespace.runningCountMax == 0 || quota < namespace.runningCountMax
+        {
+            namespace.record.quotaEdition = change.index.rawValue
+        }
         engine.namespaces.changed.insert(namespace.number)
         if !limits.isEmpty { engine.namespaces.didSetLimits(of: namespace) }
         if !limits.isEmpty { engine.didChangeSettings(of: namespace, change) }
@@ -21,14 +27,17 @@ extension Namespace {
     /// Nodes delete expired runs at different times. So entries go by the size that the log has reported, never by `storedByteCount`.
     package var isFull: Bool { storedByteCountMax > 0 && record.reportedByteCount >= storedByteCountMax }
 
-    /// This node's figure is on the other side of the quota than the reported one.
-    package var needsReport: Bool { storedByteCountMax > 0 && (storedByteCount >= storedByteCountMax) != isFull }
+    /// This node's figure is on the other side of the quota than the reported one. `Allot` reports that of all shards.
+    package var needsReport: Bool { !isSpread && storedByteCountMax > 0 && (storedByteCount >= storedByteCountMax) != isFull }
 
     /// The quota that refuses a new run.
     /// - Parameter isReplacement: a running run ends for the new one.
     package func reachedQuota(isReplacement: Bool = false) -> NamespaceLimit? {
         if isFull { return .storedBytes }
-        return runningCountMax > 0 && runningCount >= runningCountMax && !isReplacement ? .running : nil
+        guard runningCountMax > 0, !isReplacement else { return nil }
+        guard isSpread else { return runningCount >= runningCountMax ? .running : nil }
+        let ceiling = ceiling(of: SharedLimit(quotaOf: self))
+        return runningCount >= ceiling.count && ceiling.isReached ? .running : nil
     }
 
     package func explanation(of quota: NamespaceLimit) -> (cause: String, remedy: String) {
@@ -43,7 +52,13 @@ extension Namespace {
     }
 
     func refusalOfStart(isReplacement: Bool = false) -> String? {
-        reachedQuota(isReplacement: isReplacement).map(explanation).map { "\($0.cause) \($0.remedy)" }
+        if runningCountMax > 0, isSpread, !isReplacement, !isFull {
+            let quota = SharedLimit(quotaOf: self)
+            do { try ask(for: quota, hasRoom: runningCount < ceiling(of: quota).count) } catch {
+                return ExecutionRejection.awaitedRoom
+            }
+        }
+        return reachedQuota(isReplacement: isReplacement).map(explanation).map { "\($0.cause) \($0.remedy)" }
     }
 
     /// Children and successors never ask, because running workflows have to finish.

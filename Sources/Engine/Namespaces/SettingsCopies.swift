@@ -31,6 +31,7 @@ extension Namespace {
             isDeprecated: record.isDeprecated, description: record.description, ownerEmail: record.ownerEmail,
             data: record.data, retentionMilliseconds: record.retentionMilliseconds)
         (shared.searchAttributes, shared.limits) = (record.searchAttributes, record.limits)
+        shared.quotaEdition = record.quotaEdition
         shared.coldBox = record.coldStorage.map {
             .coldStorage(.init(isOn: $0.isOn, location: $0.location, folder: $0.folder, marker: $0.marker))
         }
@@ -110,6 +111,7 @@ extension ExecutionCommand.CopySettings: RunlessCommand {
         var own = shard.record
         (own.description, own.ownerEmail, own.data) = (home.description, home.ownerEmail, home.data)
         (own.searchAttributes, own.limits) = (home.searchAttributes, home.limits)
+        own.quotaEdition = home.quotaEdition
         if home.isDeprecated { own.isDeprecated = true }
         var cold = home.coldStorage
         cold?.generation = own.coldStorage?.generation ?? 0

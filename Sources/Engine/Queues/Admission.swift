@@ -105,7 +105,7 @@ package struct SlotPart: RunPart {
         guard let namespace = run.namespace, let limit else { return true }
         guard !isEarly else { return false }
         let slot = wantedSlot(under: limit)
-        if namespace.slotCounts.waiting[UTF8Key(type)] == nil, namespace.slotCounts.hasRoom(limit, for: slot) {
+        if namespace.slotCounts.waiting[UTF8Key(type)] == nil, namespace.hasRoom(limit, for: slot) {
             run.state.slot = slot
         } else {
             wait(for: slot, under: limit, since: max(1, change.now), change.rules)
@@ -144,7 +144,7 @@ package struct SlotPart: RunPart {
     func admit(_ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard run.waitsForLimit else { throw .notFound("the run waits for no limit") }
         let slot = limit.map(wantedSlot(under:))
-        if let limit, let slot, run.namespace?.slotCounts.hasRoom(limit, for: slot) == false {
+        if let limit, let slot, run.namespace?.hasRoom(limit, for: slot) == false {
             throw .exhausted("as many runs of '\(type)' run as may")
         }
         endWait()
@@ -195,7 +195,7 @@ package struct SlotPart: RunPart {
     {
         guard let limit, let namespace = run.namespace else { return }
         let wanted = wantedSlot(of: rules.comparesSlotKeys ? restored.request : run.state.request, under: limit)
-        var hasRoom = namespace.slotCounts.hasRoom(limit, for: wanted)
+        var hasRoom = namespace.hasRoom(limit, for: wanted)
         if let newest, newest.isRunning, let held = newest.state.slot, !held.isAwaited, held.queue.isExactly(type),
             limit.countingIndex == 0, newest.slot.passesLoans(to: restored)
         {
@@ -206,9 +206,10 @@ package struct SlotPart: RunPart {
             }
             // The end of the running workflow makes room in the limit of the whole type.
             if newest.state.lentIndex == 0, newest.state.borrowedIndex == 0 {
-                hasRoom = namespace.slotCounts.hasRoom(limit, key: wanted.key)
+                hasRoom = namespace.hasRoom(limit, key: wanted.key)
             }
         }
+        if namespace.isSpread { try namespace.ask(for: SharedLimit(limit), key: wanted.key, hasRoom: hasRoom) }
         guard hasRoom else {
             throw .exhausted(
                 "workflow '\(run.state.request.workflowID)' cannot be reset now: as many runs of '\(type)' run as their limit allows. "

@@ -31,6 +31,8 @@ package struct SlotCounts: Equatable {
     package private(set) var waiting: [UTF8Key: Int] = [:]
 
     package subscript(name: Name) -> Int { running[name] ?? 0 }
+    /// In no order.
+    package var names: [Name] { Array(running.keys) }
 
     package var isFull: Bool { running.count >= Self.nameCountMax }
 
@@ -49,10 +51,6 @@ package struct SlotCounts: Equatable {
         guard let limit = key == nil ? settings.limit : settings.limitPerKey else { return true }
         let count = self[Name(isOfRuns: settings.kind == .admission, queue: settings.name, key: key)]
         return count + promised < limit && (count > 0 || !isFull || key == nil)
-    }
-
-    func hasRoom(_ settings: QueueSettings, for slot: Slot) -> Bool {
-        hasRoom(settings, key: nil) && hasRoom(settings, key: slot.key)
     }
 }
 
@@ -92,7 +90,7 @@ extension SlotPart {
     }
 
     func didDrop(in _: ExecutionMachine) {
-        for (slot, isOfRuns) in counted { run.namespace?.slotCounts.add(-1, to: slot, isOfRuns: isOfRuns) }
+        for (slot, isOfRuns) in counted { run.namespace?.count(-1, for: slot, isOfRuns: isOfRuns) }
     }
 
     // MARK: - Activities
@@ -105,7 +103,7 @@ extension SlotPart {
         guard let settings = namespace.settings(.activity, slot.queue), settings.isLimited else {
             return namespace.slotCounts.isFull ? nil : slot
         }
-        guard namespace.slotCounts.hasRoom(settings, for: slot) else {
+        guard namespace.hasRoom(settings, for: slot) else {
             throw .exhausted("the task queue '\(slot.queue)' runs as many activities as it may")
         }
         return settings.keyLimit == nil && namespace.slotCounts.isFull ? Slot(queue: slot.queue) : slot
@@ -120,7 +118,7 @@ extension SlotPart {
             let namespace = run.namespace
         else { return }
         func release(_ slot: Slot, _ kind: QueueKind) {
-            namespace.slotCounts.add(-1, to: slot, isOfRuns: kind == .admission)
+            namespace.count(-1, for: slot, isOfRuns: kind == .admission)
             guard !slot.isAwaited, namespace.settings(kind, slot.queue)?.isLimited == true else { return }
             change.effects.append(.queueChanged(namespace.number, kind, slot.queue))
         }
@@ -128,7 +126,7 @@ extension SlotPart {
         run.slotMemory.freed = []
         let slot = run.slot.activeSlot
         guard slot != run.slotMemory.charged else { return }
-        if let slot { namespace.slotCounts.add(1, to: slot, isOfRuns: true) }
+        if let slot { namespace.count(1, for: slot, isOfRuns: true) }
         if let former = run.slotMemory.charged { release(former, .admission) }
         if slot?.isAwaited == true || run.slotMemory.charged?.isAwaited == true {
             change.effects.append(.admissionChanged(run.id.index))

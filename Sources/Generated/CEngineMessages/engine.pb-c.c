@@ -4504,7 +4504,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[79] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[80] =
 {
   {
     "start",
@@ -5454,6 +5454,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "allot",
+    360,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, allot),
+    &raftoral__engine__allot__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -5461,6 +5473,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   21,   /* field[21] = adopt_functions */
   12,   /* field[12] = advance */
   35,   /* field[35] = advance_schedule */
+  79,   /* field[79] = allot */
   25,   /* field[25] = announce_query */
   76,   /* field[76] = answer_messages */
   41,   /* field[41] = batch_step */
@@ -5536,7 +5549,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[17 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[18 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -5555,7 +5568,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 300, 74 },
   { 310, 75 },
   { 330, 78 },
-  { 0, 79 }
+  { 360, 79 },
+  { 0, 80 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -5565,10 +5579,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  79,
+  80,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  17,  raftoral__engine__execution_command__number_ranges,
+  18,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -6891,7 +6905,7 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__limits_entr
   (ProtobufCMessageInit) raftoral__engine__namespace_record__limits_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[23] =
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[25] =
 {
   {
     "number",
@@ -7169,8 +7183,33 @@ static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "quota_edition",
+    360,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, quota_edition),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "allotment",
+    361,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, allotment),
+    &raftoral__engine__allotment__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__namespace_record__field_indices_by_name[] = {
+  24,   /* field[24] = allotment */
   20,   /* field[20] = awaited_group_ids */
   14,   /* field[14] = cold_storage */
   22,   /* field[22] = copy_count */
@@ -7188,6 +7227,7 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   0,   /* field[0] = number */
   5,   /* field[5] = owner_email */
   10,   /* field[10] = queues */
+  23,   /* field[23] = quota_edition */
   12,   /* field[12] = reported_byte_count */
   7,   /* field[7] = retention_milliseconds */
   9,   /* field[9] = search_attributes */
@@ -7195,7 +7235,7 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   19,   /* field[19] = shard_group_ids */
   18,   /* field[18] = stub_task */
 };
-static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[7 + 1] =
+static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[8 + 1] =
 {
   { 1, 0 },
   { 170, 11 },
@@ -7204,7 +7244,8 @@ static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges
   { 210, 15 },
   { 220, 18 },
   { 330, 19 },
-  { 0, 23 }
+  { 360, 23 },
+  { 0, 25 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor =
 {
@@ -7214,10 +7255,10 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor 
   "Raftoral__Engine__NamespaceRecord",
   "raftoral.engine",
   sizeof(Raftoral__Engine__NamespaceRecord),
-  23,
+  25,
   raftoral__engine__namespace_record__field_descriptors,
   raftoral__engine__namespace_record__field_indices_by_name,
-  7,  raftoral__engine__namespace_record__number_ranges,
+  8,  raftoral__engine__namespace_record__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__namespace_record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -7504,7 +7545,7 @@ const ProtobufCMessageDescriptor raftoral__engine__run_limits__descriptor =
   (ProtobufCMessageInit) raftoral__engine__run_limits__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__queue_settings__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__queue_settings__field_descriptors[7] =
 {
   {
     "kind",
@@ -7578,6 +7619,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__queue_settings__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "limit_edition",
+    360,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__QueueSettings, limit_edition),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__queue_settings__field_indices_by_name[] = {
   4,   /* field[4] = attribute */
@@ -7585,12 +7638,14 @@ static const unsigned raftoral__engine__queue_settings__field_indices_by_name[] 
   5,   /* field[5] = counting_index */
   3,   /* field[3] = key_limit */
   0,   /* field[0] = kind */
+  6,   /* field[6] = limit_edition */
   1,   /* field[1] = name */
 };
-static const ProtobufCIntRange raftoral__engine__queue_settings__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__queue_settings__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 360, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__queue_settings__descriptor =
 {
@@ -7600,10 +7655,10 @@ const ProtobufCMessageDescriptor raftoral__engine__queue_settings__descriptor =
   "Raftoral__Engine__QueueSettings",
   "raftoral.engine",
   sizeof(Raftoral__Engine__QueueSettings),
-  6,
+  7,
   raftoral__engine__queue_settings__field_descriptors,
   raftoral__engine__queue_settings__field_indices_by_name,
-  1,  raftoral__engine__queue_settings__number_ranges,
+  2,  raftoral__engine__queue_settings__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__queue_settings__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -7864,7 +7919,7 @@ const ProtobufCMessageDescriptor raftoral__engine__lingering_attempt__descriptor
   (ProtobufCMessageInit) raftoral__engine__lingering_attempt__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__slot_loan__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__engine__slot_loan__field_descriptors[6] =
 {
   {
     "step",
@@ -7890,15 +7945,68 @@ static const ProtobufCFieldDescriptor raftoral__engine__slot_loan__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "slot",
+    360,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SlotLoan, slot),
+    &raftoral__engine__slot__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lent_index",
+    361,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SlotLoan, lent_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run",
+    362,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SlotLoan, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "initiated_event_id",
+    363,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SlotLoan, initiated_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__slot_loan__field_indices_by_name[] = {
+  5,   /* field[5] = initiated_event_id */
+  3,   /* field[3] = lent_index */
+  4,   /* field[4] = run */
+  2,   /* field[2] = slot */
   0,   /* field[0] = step */
   1,   /* field[1] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__engine__slot_loan__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__slot_loan__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 360, 2 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__slot_loan__descriptor =
 {
@@ -7908,10 +8016,10 @@ const ProtobufCMessageDescriptor raftoral__engine__slot_loan__descriptor =
   "Raftoral__Engine__SlotLoan",
   "raftoral.engine",
   sizeof(Raftoral__Engine__SlotLoan),
-  2,
+  6,
   raftoral__engine__slot_loan__field_descriptors,
   raftoral__engine__slot_loan__field_indices_by_name,
-  1,  raftoral__engine__slot_loan__number_ranges,
+  2,  raftoral__engine__slot_loan__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__slot_loan__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -13793,7 +13901,7 @@ const ProtobufCMessageDescriptor raftoral__engine__remote_message__descriptor =
   (ProtobufCMessageInit) raftoral__engine__remote_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_descriptors[6] =
 {
   {
     "id",
@@ -13855,19 +13963,33 @@ static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "known_index",
+    360,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageAnswer, known_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__message_answer__field_indices_by_name[] = {
   0,   /* field[0] = id */
   3,   /* field[3] = imported_count */
+  5,   /* field[5] = known_index */
   4,   /* field[4] = order */
   1,   /* field[1] = outcome */
   2,   /* field[2] = run_id */
 };
-static const ProtobufCIntRange raftoral__engine__message_answer__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__message_answer__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 340, 4 },
-  { 0, 5 }
+  { 360, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor =
 {
@@ -13877,10 +13999,10 @@ const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor =
   "Raftoral__Engine__MessageAnswer",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MessageAnswer),
-  5,
+  6,
   raftoral__engine__message_answer__field_descriptors,
   raftoral__engine__message_answer__field_indices_by_name,
-  2,  raftoral__engine__message_answer__number_ranges,
+  3,  raftoral__engine__message_answer__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__message_answer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

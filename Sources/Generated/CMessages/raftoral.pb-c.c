@@ -502,6 +502,186 @@ void   raftoral__add_version_queue_response__free_unpacked
   assert(message->base.descriptor == &raftoral__add_version_queue_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__report_usage_request__init
+                     (Raftoral__ReportUsageRequest         *message)
+{
+  static const Raftoral__ReportUsageRequest init_value = RAFTORAL__REPORT_USAGE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__report_usage_request__get_packed_size
+                     (const Raftoral__ReportUsageRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__report_usage_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__report_usage_request__pack
+                     (const Raftoral__ReportUsageRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__report_usage_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__report_usage_request__pack_to_buffer
+                     (const Raftoral__ReportUsageRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__report_usage_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ReportUsageRequest *
+       raftoral__report_usage_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ReportUsageRequest *)
+     protobuf_c_message_unpack (&raftoral__report_usage_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__report_usage_request__free_unpacked
+                     (Raftoral__ReportUsageRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__report_usage_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__report_usage_response__init
+                     (Raftoral__ReportUsageResponse         *message)
+{
+  static const Raftoral__ReportUsageResponse init_value = RAFTORAL__REPORT_USAGE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__report_usage_response__get_packed_size
+                     (const Raftoral__ReportUsageResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__report_usage_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__report_usage_response__pack
+                     (const Raftoral__ReportUsageResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__report_usage_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__report_usage_response__pack_to_buffer
+                     (const Raftoral__ReportUsageResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__report_usage_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ReportUsageResponse *
+       raftoral__report_usage_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ReportUsageResponse *)
+     protobuf_c_message_unpack (&raftoral__report_usage_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__report_usage_response__free_unpacked
+                     (Raftoral__ReportUsageResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__report_usage_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__prompt_usage_request__init
+                     (Raftoral__PromptUsageRequest         *message)
+{
+  static const Raftoral__PromptUsageRequest init_value = RAFTORAL__PROMPT_USAGE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__prompt_usage_request__get_packed_size
+                     (const Raftoral__PromptUsageRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__prompt_usage_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__prompt_usage_request__pack
+                     (const Raftoral__PromptUsageRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__prompt_usage_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__prompt_usage_request__pack_to_buffer
+                     (const Raftoral__PromptUsageRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__prompt_usage_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__PromptUsageRequest *
+       raftoral__prompt_usage_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__PromptUsageRequest *)
+     protobuf_c_message_unpack (&raftoral__prompt_usage_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__prompt_usage_request__free_unpacked
+                     (Raftoral__PromptUsageRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__prompt_usage_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__prompt_usage_response__init
+                     (Raftoral__PromptUsageResponse         *message)
+{
+  static const Raftoral__PromptUsageResponse init_value = RAFTORAL__PROMPT_USAGE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__prompt_usage_response__get_packed_size
+                     (const Raftoral__PromptUsageResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__prompt_usage_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__prompt_usage_response__pack
+                     (const Raftoral__PromptUsageResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__prompt_usage_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__prompt_usage_response__pack_to_buffer
+                     (const Raftoral__PromptUsageResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__prompt_usage_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__PromptUsageResponse *
+       raftoral__prompt_usage_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__PromptUsageResponse *)
+     protobuf_c_message_unpack (&raftoral__prompt_usage_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__prompt_usage_response__free_unpacked
+                     (Raftoral__PromptUsageResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__prompt_usage_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__sync_registry_request__init
                      (Raftoral__SyncRegistryRequest         *message)
 {
@@ -6851,6 +7031,151 @@ const ProtobufCMessageDescriptor raftoral__add_version_queue_response__descripto
   raftoral__add_version_queue_response__field_indices_by_name,
   1,  raftoral__add_version_queue_response__number_ranges,
   (ProtobufCMessageInit) raftoral__add_version_queue_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__report_usage_request__field_descriptors[2] =
+{
+  {
+    "namespace_number",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ReportUsageRequest, namespace_number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "usage",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ReportUsageRequest, usage),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__report_usage_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace_number */
+  1,   /* field[1] = usage */
+};
+static const ProtobufCIntRange raftoral__report_usage_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__report_usage_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ReportUsageRequest",
+  "ReportUsageRequest",
+  "Raftoral__ReportUsageRequest",
+  "raftoral",
+  sizeof(Raftoral__ReportUsageRequest),
+  2,
+  raftoral__report_usage_request__field_descriptors,
+  raftoral__report_usage_request__field_indices_by_name,
+  1,  raftoral__report_usage_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__report_usage_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__report_usage_response__field_descriptors[1] =
+{
+  {
+    "grant",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ReportUsageResponse, grant),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__report_usage_response__field_indices_by_name[] = {
+  0,   /* field[0] = grant */
+};
+static const ProtobufCIntRange raftoral__report_usage_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__report_usage_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ReportUsageResponse",
+  "ReportUsageResponse",
+  "Raftoral__ReportUsageResponse",
+  "raftoral",
+  sizeof(Raftoral__ReportUsageResponse),
+  1,
+  raftoral__report_usage_response__field_descriptors,
+  raftoral__report_usage_response__field_indices_by_name,
+  1,  raftoral__report_usage_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__report_usage_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__prompt_usage_request__field_descriptors[1] =
+{
+  {
+    "namespace_number",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PromptUsageRequest, namespace_number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__prompt_usage_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace_number */
+};
+static const ProtobufCIntRange raftoral__prompt_usage_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__prompt_usage_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.PromptUsageRequest",
+  "PromptUsageRequest",
+  "Raftoral__PromptUsageRequest",
+  "raftoral",
+  sizeof(Raftoral__PromptUsageRequest),
+  1,
+  raftoral__prompt_usage_request__field_descriptors,
+  raftoral__prompt_usage_request__field_indices_by_name,
+  1,  raftoral__prompt_usage_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__prompt_usage_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__prompt_usage_response__field_descriptors NULL
+#define raftoral__prompt_usage_response__field_indices_by_name NULL
+#define raftoral__prompt_usage_response__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__prompt_usage_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.PromptUsageResponse",
+  "PromptUsageResponse",
+  "Raftoral__PromptUsageResponse",
+  "raftoral",
+  sizeof(Raftoral__PromptUsageResponse),
+  0,
+  raftoral__prompt_usage_response__field_descriptors,
+  raftoral__prompt_usage_response__field_indices_by_name,
+  0,  raftoral__prompt_usage_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__prompt_usage_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__sync_registry_request__field_descriptors[6] =
@@ -17239,7 +17564,7 @@ const ProtobufCEnumDescriptor raftoral__id_conflict__descriptor =
   raftoral__id_conflict__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[20] =
+static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[22] =
 {
   { "SendMessage", &raftoral__raft_message__descriptor, &raftoral__message_response__descriptor },
   { "Discover", &raftoral__discovery_request__descriptor, &raftoral__discovery_response__descriptor },
@@ -17260,6 +17585,8 @@ static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptor
   { "FetchSettings", &raftoral__fetch_settings_request__descriptor, &raftoral__fetch_settings_response__descriptor },
   { "AddVersionQueue", &raftoral__add_version_queue_request__descriptor, &raftoral__add_version_queue_response__descriptor },
   { "CompleteNexusOperation", &raftoral__complete_nexus_operation_request__descriptor, &raftoral__complete_nexus_operation_response__descriptor },
+  { "ReportUsage", &raftoral__report_usage_request__descriptor, &raftoral__report_usage_response__descriptor },
+  { "PromptUsage", &raftoral__prompt_usage_request__descriptor, &raftoral__prompt_usage_response__descriptor },
   { "SyncRegistry", &raftoral__sync_registry_request__descriptor, &raftoral__sync_registry_response__descriptor },
 };
 const unsigned raftoral__raft_service__method_indices_by_name[] = {
@@ -17275,13 +17602,15 @@ const unsigned raftoral__raft_service__method_indices_by_name[] = {
   2,        /* Meet */
   5,        /* OfferImage */
   9,        /* ProbeGroup */
+  20,        /* PromptUsage */
   4,        /* ReadImage */
   7,        /* ReportInstances */
+  19,        /* ReportUsage */
   12,        /* ReturnTask */
   14,        /* RunNexusTask */
   0,        /* SendMessage */
   3,        /* StreamMessages */
-  19,        /* SyncRegistry */
+  21,        /* SyncRegistry */
   15         /* SyncShard */
 };
 const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
@@ -17291,7 +17620,7 @@ const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
   "RaftService",
   "Raftoral__RaftService",
   "raftoral",
-  20,
+  22,
   raftoral__raft_service__method_descriptors,
   raftoral__raft_service__method_indices_by_name
 };
@@ -17447,13 +17776,29 @@ void raftoral__raft_service__complete_nexus_operation(ProtobufCService *service,
   assert(service->descriptor == &raftoral__raft_service__descriptor);
   service->invoke(service, 18, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__raft_service__report_usage(ProtobufCService *service,
+                                          const Raftoral__ReportUsageRequest *input,
+                                          Raftoral__ReportUsageResponse_Closure closure,
+                                          void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 19, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__raft_service__prompt_usage(ProtobufCService *service,
+                                          const Raftoral__PromptUsageRequest *input,
+                                          Raftoral__PromptUsageResponse_Closure closure,
+                                          void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 20, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__raft_service__sync_registry(ProtobufCService *service,
                                            const Raftoral__SyncRegistryRequest *input,
                                            Raftoral__SyncRegistryResponse_Closure closure,
                                            void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 19, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 21, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                    Raftoral__RaftService_ServiceDestroy destroy)

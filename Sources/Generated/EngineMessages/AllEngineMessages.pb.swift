@@ -11,6 +11,13 @@ import RaftoralTemporalMessages
 /// Every message, for tests.
 package enum AllEngineMessages {
     package static let types: [any ProtobufMessage.Type] = [
+        Allotment.self,
+        SlotCeiling.self,
+        SlotHandover.self,
+        ShardUsage.self,
+        LimitUse.self,
+        SlotWant.self,
+        ShardGrant.self,
         ImportJournal.self,
         JournalNote.self,
         RunTransfer.self,

@@ -300,6 +300,8 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     /// Likewise.
     case forgetAnswers(ExecutionCommand.ForgetAnswers)
     /// Likewise.
+    case allot(ExecutionCommand.Allot)
+    /// Likewise.
     case importSchedule(ExecutionCommand.ImportSchedule)
     /// Likewise.
     case beginImport(ExecutionCommand.BeginImport)
@@ -406,6 +408,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 310: self = .receiveMessage(try FieldReader.present(raw.pointee.receive_message, "raftoral.engine.ExecutionCommand.receive_message"))
         case 311: self = .answerMessages(try FieldReader.present(raw.pointee.answer_messages, "raftoral.engine.ExecutionCommand.answer_messages"))
         case 312: self = .forgetAnswers(try FieldReader.present(raw.pointee.forget_answers, "raftoral.engine.ExecutionCommand.forget_answers"))
+        case 360: self = .allot(try FieldReader.present(raw.pointee.allot, "raftoral.engine.ExecutionCommand.allot"))
         case 190: self = .importSchedule(try FieldReader.present(raw.pointee.import_schedule, "raftoral.engine.ExecutionCommand.import_schedule"))
         case 180: self = .beginImport(try FieldReader.present(raw.pointee.begin_import, "raftoral.engine.ExecutionCommand.begin_import"))
         case 181: self = .updateImport(try FieldReader.present(raw.pointee.update_import, "raftoral.engine.ExecutionCommand.update_import"))
@@ -424,6 +427,7 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .allot(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(360, since: mark) }
         case .copySettings(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(330, since: mark) }
         case .forgetAnswers(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(312, since: mark) }
         case .answerMessages(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(311, since: mark) }
@@ -1216,6 +1220,10 @@ public struct NamespaceRecord: ComparedByEncoding {
     public var coldBox: Optional<ColdBox>
     /// The quotas and limits that an admin has set, by their names.
     public var limits: [String: Int64]
+    /// As `QueueSettings.limit_edition`, for the quota of running workflows.
+    public var quotaEdition: UInt64
+    /// Of this shard alone.
+    public var allotment: Optional<Allotment>
     /// Of its histories, when they last crossed the quota or a limit was set.
     public var reportedByteCount: Int64
     /// Not 0: a stub in group 1. The namespace went to this group, and may have moved on.
@@ -1225,7 +1233,7 @@ public struct NamespaceRecord: ComparedByEncoding {
     /// The store still has runs outside the range.
     public var hasStrays: Bool
 
-    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, stubTask: StubTask = .nothing, shardGroupIDs: [GroupID] = [], awaitedGroupIDs: [GroupID] = [], settingsRevision: Int64 = 0, copyCount: UInt64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], reportedByteCount: Int64 = 0, groupID: GroupID = 0, hashRange: HashRange = 0, hasStrays: Bool = false) {
+    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, stubTask: StubTask = .nothing, shardGroupIDs: [GroupID] = [], awaitedGroupIDs: [GroupID] = [], settingsRevision: Int64 = 0, copyCount: UInt64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], quotaEdition: UInt64 = 0, allotment: Allotment? = nil, reportedByteCount: Int64 = 0, groupID: GroupID = 0, hashRange: HashRange = 0, hasStrays: Bool = false) {
         self.number = number
         self.name = name
         self.id = id
@@ -1245,6 +1253,8 @@ public struct NamespaceRecord: ComparedByEncoding {
         self.queues = queues
         self.coldBox = coldBox
         self.limits = limits
+        self.quotaEdition = quotaEdition
+        self.allotment = allotment
         self.reportedByteCount = reportedByteCount
         self.groupID = groupID
         self.hashRange = hashRange
@@ -1292,6 +1302,8 @@ extension NamespaceRecord: ProtobufMessage {
             queues: try FieldReader.list(raw.pointee.n_queues, raw.pointee.queues) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.NamespaceRecord.queues") },
             coldBox: try ColdBox.load(raw),
             limits: try FieldReader.map(raw.pointee.n_limits, raw.pointee.limits) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.limits"), entry.pointee.value) },
+            quotaEdition: raw.pointee.quota_edition,
+            allotment: try FieldReader.message(raw.pointee.allotment),
             reportedByteCount: raw.pointee.reported_byte_count,
             groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.engine.NamespaceRecord.group_id"),
             hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.engine.NamespaceRecord.hash_range"),
@@ -1300,6 +1312,8 @@ extension NamespaceRecord: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.allotment { do { let mark = writer.count; value.write(to: &writer); writer.header(361, since: mark) } }
+        if self.quotaEdition != 0 { writer.varint(360, UInt64(truncatingIfNeeded: self.quotaEdition)) }
         if self.copyCount != 0 { writer.varint(333, UInt64(truncatingIfNeeded: self.copyCount)) }
         if self.settingsRevision != 0 { writer.varint(332, UInt64(truncatingIfNeeded: self.settingsRevision)) }
         if !self.awaitedGroupIDs.isEmpty { let mark = writer.count; for element in self.awaitedGroupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(331, since: mark) }
@@ -1496,14 +1510,17 @@ public struct QueueSettings: ComparedByEncoding {
     public var attribute: String
     /// Not 0: the runs that began before this entry are being counted, and no other one begins.
     public var countingIndex: LogIndex
+    /// In a spread namespace: the entry of the home that last added or tightened a limit.
+    public var limitEdition: UInt64
 
-    public init(kind: QueueKind = .workflow, name: String = "", config: Temporal.TaskQueueConfig, keyLimit: Temporal.ConcurrencyLimit? = nil, attribute: String = "", countingIndex: LogIndex = 0) {
+    public init(kind: QueueKind = .workflow, name: String = "", config: Temporal.TaskQueueConfig, keyLimit: Temporal.ConcurrencyLimit? = nil, attribute: String = "", countingIndex: LogIndex = 0, limitEdition: UInt64 = 0) {
         self.kind = kind
         self.name = name
         self.config = config
         self.keyLimit = keyLimit
         self.attribute = attribute
         self.countingIndex = countingIndex
+        self.limitEdition = limitEdition
     }
 }
 
@@ -1527,11 +1544,13 @@ extension QueueSettings: ProtobufMessage {
             config: try FieldReader.messageOrBlank(raw.pointee.config),
             keyLimit: try FieldReader.message(raw.pointee.key_limit),
             attribute: try FieldReader.text(raw.pointee.attribute, "raftoral.engine.QueueSettings.attribute"),
-            countingIndex: try FieldReader.identifier(raw.pointee.counting_index, "raftoral.engine.QueueSettings.counting_index"))
+            countingIndex: try FieldReader.identifier(raw.pointee.counting_index, "raftoral.engine.QueueSettings.counting_index"),
+            limitEdition: raw.pointee.limit_edition)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.limitEdition != 0 { writer.varint(360, UInt64(truncatingIfNeeded: self.limitEdition)) }
         if self.countingIndex.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.countingIndex.rawValue)) }
         if !self.attribute.isEmpty { writer.text(5, self.attribute) }
         if let value = self.keyLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
@@ -1684,14 +1703,59 @@ extension LingeringAttempt: ProtobufMessage {
 
 /// A step by which a parent lends its slot to a child.
 public struct SlotLoan: ComparedByEncoding {
-    public var step: LoanStep
-    /// Of the receiver.
-    public var workflowID: String
-
-    public init(step: LoanStep = .ask, workflowID: String = "") {
-        self.step = step
-        self.workflowID = workflowID
+    @usableFromInline final class Fields: @unchecked Sendable {
+        @usableFromInline var step: LoanStep
+        @usableFromInline var workflowID: String
+        @usableFromInline var slot: Optional<Slot>
+        @usableFromInline var lentIndex: LogIndex
+        @usableFromInline var run: LogIndex
+        @usableFromInline var initiatedEventID: Int64
+        init(step: LoanStep, workflowID: String, slot: Slot?, lentIndex: LogIndex, run: LogIndex, initiatedEventID: Int64) {
+            self.step = step
+            self.workflowID = workflowID
+            self.slot = slot
+            self.lentIndex = lentIndex
+            self.run = run
+            self.initiatedEventID = initiatedEventID
+        }
     }
+
+    @usableFromInline var _fields: Fields
+    @inlinable public var step: LoanStep {
+        _read { yield _fields.step }
+        _modify { _own(); yield &_fields.step }
+    }
+    /// Of the receiver.
+    @inlinable public var workflowID: String {
+        _read { yield _fields.workflowID }
+        _modify { _own(); yield &_fields.workflowID }
+    }
+    /// Only between shards.
+    @inlinable public var slot: Slot? {
+        _read { yield _fields.slot }
+        _modify { _own(); yield &_fields.slot }
+    }
+    /// Names the loan.
+    @inlinable public var lentIndex: LogIndex {
+        _read { yield _fields.lentIndex }
+        _modify { _own(); yield &_fields.lentIndex }
+    }
+    /// Of the parent.
+    @inlinable public var run: LogIndex {
+        _read { yield _fields.run }
+        _modify { _own(); yield &_fields.run }
+    }
+    @inlinable public var initiatedEventID: Int64 {
+        _read { yield _fields.initiatedEventID }
+        _modify { _own(); yield &_fields.initiatedEventID }
+    }
+
+    public init(step: LoanStep = .ask, workflowID: String = "", slot: Slot? = nil, lentIndex: LogIndex = 0, run: LogIndex = 0, initiatedEventID: Int64 = 0) {
+        _fields = Fields(step: step, workflowID: workflowID, slot: slot, lentIndex: lentIndex, run: run, initiatedEventID: initiatedEventID)
+    }
+
+    @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(step: _fields.step, workflowID: _fields.workflowID, slot: _fields.slot, lentIndex: _fields.lentIndex, run: _fields.run, initiatedEventID: _fields.initiatedEventID) }
 }
 
 extension SlotLoan: ProtobufMessage {
@@ -1710,11 +1774,19 @@ extension SlotLoan: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             step: LoanStep(rawValue: Int32(truncatingIfNeeded: raw.pointee.step.rawValue)),
-            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.SlotLoan.workflow_id"))
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.SlotLoan.workflow_id"),
+            slot: try FieldReader.message(raw.pointee.slot),
+            lentIndex: try FieldReader.identifier(raw.pointee.lent_index, "raftoral.engine.SlotLoan.lent_index"),
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.SlotLoan.run"),
+            initiatedEventID: raw.pointee.initiated_event_id)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.initiatedEventID != 0 { writer.varint(363, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
+        if self.run.rawValue != 0 { writer.varint(362, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+        if self.lentIndex.rawValue != 0 { writer.varint(361, UInt64(truncatingIfNeeded: self.lentIndex.rawValue)) }
+        if let value = self.slot { do { let mark = writer.count; value.write(to: &writer); writer.header(360, since: mark) } }
         if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
         if self.step.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.step.rawValue)) }
     }
@@ -4897,13 +4969,16 @@ public struct MessageAnswer: ComparedByEncoding {
     /// As in Adoption.
     public var importedCount: Int32
     public var order: Optional<OrderAnswer>
+    /// Of a loan: the entry that took the slot.
+    public var knownIndex: LogIndex
 
-    public init(id: Int64 = 0, outcome: MessageOutcome = .unspecified, runID: String = "", importedCount: Int32 = 0, order: OrderAnswer? = nil) {
+    public init(id: Int64 = 0, outcome: MessageOutcome = .unspecified, runID: String = "", importedCount: Int32 = 0, order: OrderAnswer? = nil, knownIndex: LogIndex = 0) {
         self.id = id
         self.outcome = outcome
         self.runID = runID
         self.importedCount = importedCount
         self.order = order
+        self.knownIndex = knownIndex
     }
 }
 
@@ -4926,11 +5001,13 @@ extension MessageAnswer: ProtobufMessage {
             outcome: MessageOutcome(rawValue: Int32(truncatingIfNeeded: raw.pointee.outcome.rawValue)),
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.MessageAnswer.run_id"),
             importedCount: raw.pointee.imported_count,
-            order: try FieldReader.message(raw.pointee.order))
+            order: try FieldReader.message(raw.pointee.order),
+            knownIndex: try FieldReader.identifier(raw.pointee.known_index, "raftoral.engine.MessageAnswer.known_index"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.knownIndex.rawValue != 0 { writer.varint(360, UInt64(truncatingIfNeeded: self.knownIndex.rawValue)) }
         if let value = self.order { do { let mark = writer.count; value.write(to: &writer); writer.header(340, since: mark) } }
         if self.importedCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.importedCount)) }
         if !self.runID.isEmpty { writer.text(3, self.runID) }

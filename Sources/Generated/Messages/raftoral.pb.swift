@@ -596,6 +596,135 @@ extension AddVersionQueueResponse: ProtobufMessage {
     }
 }
 
+public struct ReportUsageRequest: WireMessage {
+    public var namespaceNumber: UInt32
+    /// Raftoral.engine.ShardUsage.
+    public var usage: [UInt8]
+
+    public init(namespaceNumber: UInt32 = 0, usage: [UInt8] = []) {
+        self.namespaceNumber = namespaceNumber
+        self.usage = usage
+    }
+}
+
+extension ReportUsageRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__ReportUsageRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__report_usage_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ReportUsageRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__report_usage_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespaceNumber: raw.pointee.namespace_number,
+            usage: FieldReader.bytes(raw.pointee.usage))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.usage.isEmpty { writer.bytes(2, self.usage) }
+        if self.namespaceNumber != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.namespaceNumber)) }
+    }
+}
+
+public struct ReportUsageResponse: WireMessage {
+    /// Raftoral.engine.ShardGrant.
+    public var grant: [UInt8]
+
+    public init(grant: [UInt8] = []) {
+        self.grant = grant
+    }
+}
+
+extension ReportUsageResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__ReportUsageResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__report_usage_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ReportUsageResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__report_usage_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            grant: FieldReader.bytes(raw.pointee.grant))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.grant.isEmpty { writer.bytes(1, self.grant) }
+    }
+}
+
+public struct PromptUsageRequest: WireMessage {
+    public var namespaceNumber: UInt32
+
+    public init(namespaceNumber: UInt32 = 0) {
+        self.namespaceNumber = namespaceNumber
+    }
+}
+
+extension PromptUsageRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__PromptUsageRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__prompt_usage_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.PromptUsageRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__prompt_usage_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespaceNumber: raw.pointee.namespace_number)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.namespaceNumber != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.namespaceNumber)) }
+    }
+}
+
+public struct PromptUsageResponse: WireMessage {
+    public init() {
+    }
+}
+
+extension PromptUsageResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__PromptUsageResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__prompt_usage_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.PromptUsageResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__prompt_usage_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+    }
+}
+
 public struct SyncRegistryRequest: WireMessage {
     /// Raftoral.engine.ExecutionCommand with a ChangeRegistry; empty: none.
     public var change: [UInt8]
@@ -6383,6 +6512,8 @@ public enum RaftServicePath {
     public static let fetchSettings = "/raftoral.RaftService/FetchSettings"
     public static let addVersionQueue = "/raftoral.RaftService/AddVersionQueue"
     public static let completeNexusOperation = "/raftoral.RaftService/CompleteNexusOperation"
+    public static let reportUsage = "/raftoral.RaftService/ReportUsage"
+    public static let promptUsage = "/raftoral.RaftService/PromptUsage"
     public static let syncRegistry = "/raftoral.RaftService/SyncRegistry"
 }
 
@@ -6475,6 +6606,16 @@ extension AddVersionQueueRequest: MethodRequest {
 extension CompleteNexusOperationRequest: MethodRequest {
     package typealias Answer = CompleteNexusOperationResponse
     package static var methodPath: String { RaftServicePath.completeNexusOperation }
+}
+
+extension ReportUsageRequest: MethodRequest {
+    package typealias Answer = ReportUsageResponse
+    package static var methodPath: String { RaftServicePath.reportUsage }
+}
+
+extension PromptUsageRequest: MethodRequest {
+    package typealias Answer = PromptUsageResponse
+    package static var methodPath: String { RaftServicePath.promptUsage }
 }
 
 extension SyncRegistryRequest: MethodRequest {

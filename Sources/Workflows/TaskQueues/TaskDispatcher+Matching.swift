@@ -82,7 +82,7 @@ extension TaskDispatcher {
         }
         // Then the end of something in another queue may make room.
         if namespace.slotCounts.isFull { watched.insert(queue.key) }
-        return namespace.slotCounts.hasRoom(settings, key: key?.text, promised: promised)
+        return namespace.hasRoom(settings, key: key?.text, promised: promised)
     }
 
     private func spend(_ priority: TaskPriority, of queue: TaskQueue) {

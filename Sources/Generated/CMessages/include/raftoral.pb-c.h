@@ -26,6 +26,10 @@ typedef struct Raftoral__FetchSettingsRequest Raftoral__FetchSettingsRequest;
 typedef struct Raftoral__FetchSettingsResponse Raftoral__FetchSettingsResponse;
 typedef struct Raftoral__AddVersionQueueRequest Raftoral__AddVersionQueueRequest;
 typedef struct Raftoral__AddVersionQueueResponse Raftoral__AddVersionQueueResponse;
+typedef struct Raftoral__ReportUsageRequest Raftoral__ReportUsageRequest;
+typedef struct Raftoral__ReportUsageResponse Raftoral__ReportUsageResponse;
+typedef struct Raftoral__PromptUsageRequest Raftoral__PromptUsageRequest;
+typedef struct Raftoral__PromptUsageResponse Raftoral__PromptUsageResponse;
 typedef struct Raftoral__SyncRegistryRequest Raftoral__SyncRegistryRequest;
 typedef struct Raftoral__SyncRegistryResponse Raftoral__SyncRegistryResponse;
 typedef struct Raftoral__SyncRegistryResponse__EndpointDigestsEntry Raftoral__SyncRegistryResponse__EndpointDigestsEntry;
@@ -463,6 +467,52 @@ struct  Raftoral__AddVersionQueueResponse
 #define RAFTORAL__ADD_VERSION_QUEUE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__add_version_queue_response__descriptor) \
     , 0 }
+
+
+struct  Raftoral__ReportUsageRequest
+{
+  ProtobufCMessage base;
+  uint32_t namespace_number;
+  /*
+   * raftoral.engine.ShardUsage
+   */
+  ProtobufCBinaryData usage;
+};
+#define RAFTORAL__REPORT_USAGE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__report_usage_request__descriptor) \
+    , 0, {0,NULL} }
+
+
+struct  Raftoral__ReportUsageResponse
+{
+  ProtobufCMessage base;
+  /*
+   * raftoral.engine.ShardGrant
+   */
+  ProtobufCBinaryData grant;
+};
+#define RAFTORAL__REPORT_USAGE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__report_usage_response__descriptor) \
+    , {0,NULL} }
+
+
+struct  Raftoral__PromptUsageRequest
+{
+  ProtobufCMessage base;
+  uint32_t namespace_number;
+};
+#define RAFTORAL__PROMPT_USAGE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__prompt_usage_request__descriptor) \
+    , 0 }
+
+
+struct  Raftoral__PromptUsageResponse
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__PROMPT_USAGE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__prompt_usage_response__descriptor) \
+     }
 
 
 struct  Raftoral__SyncRegistryRequest
@@ -3556,6 +3606,82 @@ Raftoral__AddVersionQueueResponse *
 void   raftoral__add_version_queue_response__free_unpacked
                      (Raftoral__AddVersionQueueResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__ReportUsageRequest methods */
+void   raftoral__report_usage_request__init
+                     (Raftoral__ReportUsageRequest         *message);
+size_t raftoral__report_usage_request__get_packed_size
+                     (const Raftoral__ReportUsageRequest   *message);
+size_t raftoral__report_usage_request__pack
+                     (const Raftoral__ReportUsageRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__report_usage_request__pack_to_buffer
+                     (const Raftoral__ReportUsageRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ReportUsageRequest *
+       raftoral__report_usage_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__report_usage_request__free_unpacked
+                     (Raftoral__ReportUsageRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__ReportUsageResponse methods */
+void   raftoral__report_usage_response__init
+                     (Raftoral__ReportUsageResponse         *message);
+size_t raftoral__report_usage_response__get_packed_size
+                     (const Raftoral__ReportUsageResponse   *message);
+size_t raftoral__report_usage_response__pack
+                     (const Raftoral__ReportUsageResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__report_usage_response__pack_to_buffer
+                     (const Raftoral__ReportUsageResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ReportUsageResponse *
+       raftoral__report_usage_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__report_usage_response__free_unpacked
+                     (Raftoral__ReportUsageResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__PromptUsageRequest methods */
+void   raftoral__prompt_usage_request__init
+                     (Raftoral__PromptUsageRequest         *message);
+size_t raftoral__prompt_usage_request__get_packed_size
+                     (const Raftoral__PromptUsageRequest   *message);
+size_t raftoral__prompt_usage_request__pack
+                     (const Raftoral__PromptUsageRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__prompt_usage_request__pack_to_buffer
+                     (const Raftoral__PromptUsageRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__PromptUsageRequest *
+       raftoral__prompt_usage_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__prompt_usage_request__free_unpacked
+                     (Raftoral__PromptUsageRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__PromptUsageResponse methods */
+void   raftoral__prompt_usage_response__init
+                     (Raftoral__PromptUsageResponse         *message);
+size_t raftoral__prompt_usage_response__get_packed_size
+                     (const Raftoral__PromptUsageResponse   *message);
+size_t raftoral__prompt_usage_response__pack
+                     (const Raftoral__PromptUsageResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__prompt_usage_response__pack_to_buffer
+                     (const Raftoral__PromptUsageResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__PromptUsageResponse *
+       raftoral__prompt_usage_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__prompt_usage_response__free_unpacked
+                     (Raftoral__PromptUsageResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__SyncRegistryRequest methods */
 void   raftoral__sync_registry_request__init
                      (Raftoral__SyncRegistryRequest         *message);
@@ -6006,6 +6132,18 @@ typedef void (*Raftoral__AddVersionQueueRequest_Closure)
 typedef void (*Raftoral__AddVersionQueueResponse_Closure)
                  (const Raftoral__AddVersionQueueResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__ReportUsageRequest_Closure)
+                 (const Raftoral__ReportUsageRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__ReportUsageResponse_Closure)
+                 (const Raftoral__ReportUsageResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__PromptUsageRequest_Closure)
+                 (const Raftoral__PromptUsageRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__PromptUsageResponse_Closure)
+                 (const Raftoral__PromptUsageResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__SyncRegistryRequest_Closure)
                  (const Raftoral__SyncRegistryRequest *message,
                   void *closure_data);
@@ -6488,6 +6626,14 @@ struct Raftoral__RaftService_Service
                                    const Raftoral__CompleteNexusOperationRequest *input,
                                    Raftoral__CompleteNexusOperationResponse_Closure closure,
                                    void *closure_data);
+  void (*report_usage)(Raftoral__RaftService_Service *service,
+                       const Raftoral__ReportUsageRequest *input,
+                       Raftoral__ReportUsageResponse_Closure closure,
+                       void *closure_data);
+  void (*prompt_usage)(Raftoral__RaftService_Service *service,
+                       const Raftoral__PromptUsageRequest *input,
+                       Raftoral__PromptUsageResponse_Closure closure,
+                       void *closure_data);
   void (*sync_registry)(Raftoral__RaftService_Service *service,
                         const Raftoral__SyncRegistryRequest *input,
                         Raftoral__SyncRegistryResponse_Closure closure,
@@ -6519,6 +6665,8 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
       function_prefix__ ## fetch_settings,\
       function_prefix__ ## add_version_queue,\
       function_prefix__ ## complete_nexus_operation,\
+      function_prefix__ ## report_usage,\
+      function_prefix__ ## prompt_usage,\
       function_prefix__ ## sync_registry  }
 void raftoral__raft_service__send_message(ProtobufCService *service,
                                           const Raftoral__RaftMessage *input,
@@ -6596,6 +6744,14 @@ void raftoral__raft_service__complete_nexus_operation(ProtobufCService *service,
                                                       const Raftoral__CompleteNexusOperationRequest *input,
                                                       Raftoral__CompleteNexusOperationResponse_Closure closure,
                                                       void *closure_data);
+void raftoral__raft_service__report_usage(ProtobufCService *service,
+                                          const Raftoral__ReportUsageRequest *input,
+                                          Raftoral__ReportUsageResponse_Closure closure,
+                                          void *closure_data);
+void raftoral__raft_service__prompt_usage(ProtobufCService *service,
+                                          const Raftoral__PromptUsageRequest *input,
+                                          Raftoral__PromptUsageResponse_Closure closure,
+                                          void *closure_data);
 void raftoral__raft_service__sync_registry(ProtobufCService *service,
                                            const Raftoral__SyncRegistryRequest *input,
                                            Raftoral__SyncRegistryResponse_Closure closure,
@@ -6957,6 +7113,10 @@ extern const ProtobufCMessageDescriptor raftoral__fetch_settings_request__descri
 extern const ProtobufCMessageDescriptor raftoral__fetch_settings_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__add_version_queue_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__add_version_queue_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__report_usage_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__report_usage_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__prompt_usage_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__prompt_usage_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__sync_registry_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__sync_registry_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__sync_registry_response__endpoint_digests_entry__descriptor;

@@ -69,6 +69,9 @@ package final class Workflows: GroupService {
         router.admission.tenants.callsPerSecond = { [weak weakTarget] in
             weakTarget?.object.engine.namespaces[$0]?.callsPerSecondMax
         }
+        router.admission.tenants.fraction = { [weak weakTarget] in
+            weakTarget?.object.engine.namespaces[$0]?.range.fraction ?? 1
+        }
         machine.admission = router.admission
         router.catchUp = { [self] call, body in read(for: call) { _ in body() } }
         router.requestCheck = { path in PublicCall.checks[path].map { check in { check.refusal(of: $0) } } }

@@ -23,7 +23,7 @@ extension OutboxPart {
         case .scheduleOrder(let order): .workflow(order.workflowID)
         case .scheduleReport: .hash(0)
         case .adoption(let adoption): .workflow(adoption.child.execution.workflowID)
-        case .loan: nil
+        case .loan(let loan): .workflow(loan.workflowID)
         case .completion: nil
         }
     }
@@ -39,6 +39,7 @@ extension RemoteMessage {
         case .childEnd(let end): [.index(end.run)]
         case .parentClosed(let closed): name(closed.child.runID)
         case .adoption(let adoption): name(adoption.runID)
+        case .loan(let loan) where loan.step == .repay: [.index(loan.run)]
         default: []
         }
     }
@@ -60,7 +61,7 @@ extension Deliveries {
             engine.scheduler?.didHear(report, in: engine.scope.number, at: change.now)
             engine.changedIndex = change.index
         case .adoption(let adoption): return engine.resets.act(on: adoption, by: remote.sender, &change)
-        case .loan: break
+        case .loan(let loan): return act(on: loan, from: remote.sender, &change)
         case .completion, nil: break
         }
         return MessageAnswer(outcome: .done)
@@ -80,6 +81,7 @@ extension Deliveries {
                 $0.children.didAnswer(child, remote.message.initiatedEventID, runID: answer.runID, $1)
             }
             report(answer, to: remote.message, of: sender, &change)
+        case .loan(let loan): conclude(loan, of: sender, answer, &change)
         case .adoption where answer.outcome == .continued:
             engine.update(sender, &change) { $0.outbox.continueAdoption(remote, at: place, answer, &$1) }
         default: report(answer, to: remote.message, of: sender, &change)

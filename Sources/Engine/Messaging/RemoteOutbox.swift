@@ -52,6 +52,10 @@ extension OutboxPart {
             key: MessageKey(id: change.makeMessageID(), senderHash: run.workflowHash, receiverHash: hash),
             message: message, sender: run.asSender(of: message), firstRunID: run.state.firstRunID)
         if case .workflow(let id)? = message.content.flatMap(receiver(of:)) { remote.receiverID = id }
+        if case .loan(let local)? = message.content {
+            guard let loan = run.slot.makeRemote(local, change) else { return nil }
+            remote.message.content = .loan(loan)
+        }
         guard case .startChild(let child)? = message.content else { return remote }
         remote.isSenderImported = run.hold.isImported
         remote.onlyFindsChild = !run.isRunning && child.parentClosePolicy != .abandon
@@ -142,4 +146,5 @@ extension Change {
 
 extension ExecutionState {
     package var hasRemoteMessages: Bool { !remoteOutbox.isEmpty }
+    var remoteMessages: [RemoteMessage] { remoteOutbox }
 }

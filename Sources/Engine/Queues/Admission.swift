@@ -161,8 +161,10 @@ package struct SlotPart: RunPart {
         } else if hasBegun {
             run.state.slot = wantedSlot(under: limit)
             // Parent and child of an older loan may have different keys now, so each counts for itself.
-            if run.state.lentIndex < limit.countingIndex { run.state.lentIndex = 0 }
-            if run.state.borrowedIndex < limit.countingIndex { run.state.borrowedIndex = 0 }
+            if run.state.lentIndex < limit.countingIndex, !run.state.isLending { run.state.lentIndex = 0 }
+            // The index of another shard tells no age, and a parent that has ended the loan ignores its repayment.
+            let isForeign = run.namespace?.isSpread == true && run.localParent == 0
+            if run.state.borrowedIndex < limit.countingIndex, !isForeign { run.state.borrowedIndex = 0 }
             offer()
         }
         return .done

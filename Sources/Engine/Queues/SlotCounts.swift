@@ -62,7 +62,7 @@ extension Slot {
 
 extension ExecutionState {
     /// Whether limits count the run, or one of its attempts, also after its end.
-    package var keepsSlots: Bool { borrowedIndex > 0 && lentIndex == 0 || hasLingeringAttempts }
+    package var keepsSlots: Bool { borrowedIndex > 0 && lentIndex == 0 || isLending || hasLingeringAttempts }
 }
 
 extension Dictionary where Value == Int {
@@ -86,7 +86,8 @@ extension SlotPart {
 
     /// A slot that is on loan counts for the child alone, until the parent has it back.
     var activeSlot: Slot? {
-        (run.isRunning || run.state.borrowedIndex > 0) && run.state.lentIndex == 0 ? run.state.slot : nil
+        guard run.state.lentIndex == 0 else { return run.state.isLending ? run.state.slot : nil }
+        return run.isRunning || run.state.borrowedIndex > 0 ? run.state.slot : nil
     }
 
     func didDrop(in _: ExecutionMachine) {

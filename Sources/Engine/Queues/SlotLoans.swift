@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -18,6 +19,31 @@ extension SlotPart {
         if !isOffered { send(.lend, to: child.execution) }
     }
 
+    func noteAsk(ofChildAt index: Int) {
+        run.children.setAsksForSlot(true, at: index)
+        offer()
+    }
+
+    func forgetAsk(of workflowID: String) {
+        for index in run.children.open.indices where run.children.open[index].execution.workflowID.isExactly(workflowID)
+        {
+            run.children.setAsksForSlot(false, at: index)
+        }
+    }
+
+    func borrow(_ slot: Slot?, as loan: LogIndex, _ change: inout Change) {
+        endWait()
+        (run.state.slot, run.state.borrowedIndex) = (slot, loan)
+        run.workflowTask.schedule(&change)
+    }
+
+    /// The child has given the slot back, or has not taken it.
+    func regain() {
+        run.state.lentIndex = 0
+        offer()
+        if !run.isRunning, isBorrowed { repayLoan() }
+    }
+
     /// The run ends with a borrowed slot. A successor that takes the slot takes the loan, too.
     func repayLoan() {
         // The run's own child has to give the slot back first.
@@ -34,6 +60,7 @@ extension SlotPart {
     func passesLoans(to restored: ExecutionState) -> Bool {
         if run.state.borrowedIndex > 0, run.state.firstRunID != restored.firstRunID { return false }
         guard run.state.lentIndex > 0 else { return true }
+        guard !run.state.isLending else { return false }
         let kept = Set(restored.openChildren.map(\.execution.runID))
         return run.children.open.allSatisfy {
             $0.parentClosePolicy == .abandon || $0.asksForSlot || kept.contains($0.execution.runID)
@@ -67,20 +94,25 @@ extension Deliveries {
 
     /// The index of the child among those of the parent, or nil if it cannot borrow the parent's slot.
     private func index(ofBorrower child: Execution, in parent: Execution) -> Int? {
-        guard isParent(parent, of: child), child.waitsForLimit, let wanted = child.state.slot,
-            let held = parent.state.slot, held.queue.isExactly(wanted.queue),
-            held.isSame(as: wanted) || engine.scope.settings(.admission, held.queue)?.keyLimit == nil,
-            let index = parent.children.childIndex(ofEvent: child.state.parent?.initiatedEventID ?? 0)
-        else { return nil }
+        guard isParent(parent, of: child), child.waitsForLimit else { return nil }
+        return index(ofChild: child.state.parent?.initiatedEventID ?? 0, wanting: child.state.slot, in: parent)
+    }
+
+    func fits(_ held: Slot?, _ wanted: Slot?) -> Bool {
+        guard let held, let wanted, held.queue.isExactly(wanted.queue) else { return false }
+        return held.isSame(as: wanted) || engine.scope.settings(.admission, held.queue)?.keyLimit == nil
+    }
+
+    func index(ofChild eventID: Int64, wanting slot: Slot?, in parent: Execution) -> Int? {
+        guard fits(parent.state.slot, slot), let index = parent.children.childIndex(ofEvent: eventID) else {
+            return nil
+        }
         return parent.children.open[index].parentClosePolicy == .abandon ? nil : index
     }
 
     private func ask(_ parent: Execution, for child: Execution, _ change: inout Change) {
         guard let index = index(ofBorrower: child, in: parent) else { return }
-        engine.update(parent, &change) { parent, _ in
-            parent.children.setAsksForSlot(true, at: index)
-            parent.slot.offer()
-        }
+        engine.update(parent, &change) { parent, _ in parent.slot.noteAsk(ofChildAt: index) }
     }
 
     private func lend(from parent: Execution, to child: Execution?, named workflowID: String, _ change: inout Change) {
@@ -89,18 +121,11 @@ extension Deliveries {
             parent.state.lentIndex == 0 && index(ofBorrower: $0, in: parent) != nil ? $0 : nil
         }
         engine.update(parent, &change) { parent, change in
-            for index in parent.children.open.indices
-            where parent.children.open[index].execution.workflowID.isExactly(workflowID) {
-                parent.children.setAsksForSlot(false, at: index)
-            }
+            parent.slot.forgetAsk(of: workflowID)
             if borrower == nil { parent.slot.offer() } else { parent.state.lentIndex = change.index }
         }
         guard let borrower else { return }
-        engine.update(borrower, &change) { child, change in
-            child.slot.endWait()
-            (child.state.slot, child.state.borrowedIndex) = (parent.state.slot, change.index)
-            child.workflowTask.schedule(&change)
-        }
+        engine.update(borrower, &change) { $0.slot.borrow(parent.state.slot, as: $1.index, &$1) }
     }
 
     private func repay(from child: Execution, to newest: Execution?, _ change: inout Change) {
@@ -111,11 +136,7 @@ extension Deliveries {
         // The newest run of the parent's id comes first, because a reset passes the loan on.
         let lenders = [newest, engine.lookUp(.index(child.state.parent?.run ?? 0))].compactMap { $0 }
         guard let parent = lenders.first(where: { $0.state.lentIndex == loan }) else { return }
-        engine.update(parent, &change) { parent, _ in
-            parent.state.lentIndex = 0
-            parent.slot.offer()
-            if !parent.isRunning, parent.state.borrowedIndex > 0 { parent.slot.repayLoan() }
-        }
+        engine.update(parent, &change) { parent, _ in parent.slot.regain() }
     }
 }
 

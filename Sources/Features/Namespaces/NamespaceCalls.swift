@@ -44,7 +44,9 @@ package struct NamespaceCalls: FeatureCalls {
             calls.deleteNamespace(call, request, isClusterAdmin: router.caller(of: call, has: .admin, in: nil))
         }
         router.serve(QuotaCalls(workflows: workflows).setLimits)
-        router.serve(QuotaCalls(workflows: workflows).getUsage)
+        router.serve(QuotaCalls(workflows: workflows).getUsage).whenSpread = { [unowned router] in
+            QuotaCalls.sumUsage($0, $1, router)
+        }
         workflows.add(UsageWatch(workflows))
         let copier = SettingsCopier(workflows)
         router.serve(copier.sync)

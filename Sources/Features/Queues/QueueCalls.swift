@@ -19,7 +19,8 @@ package struct QueueCalls: FeatureCalls {
         router.serve(calls.updateTaskQueueConfig)
         router.serve(calls.listTaskQueuePartitions)
         router.serve(calls.setLimit)
-        router.serve(calls.listLimits)
+        router.serve(calls.listLimits).whenSpread = { [unowned router] in calls.sumLimits($0, $1, router) }
+        workflows.add(LimitSharing(workflows, router))
         workflows.add(RunCounter(workflows))
     }
 
@@ -99,6 +100,26 @@ package struct QueueCalls: FeatureCalls {
                 taskQueue: limit.type + limit.taskQueue, updateQueueConcurrencyLimit: isPerKey ? nil : update),
             keyLimit: isPerKey ? update : nil, attribute: limit.attribute)
         workflows.changeSettings(.configureQueue(command), in: request.namespaceName, for: call)
+    }
+
+    /// The home says which limits there are.
+    func sumLimits(_ call: any ServiceCall, _ request: ListLimitsRequest, _ router: Router) {
+        router.callShards(of: request.namespaceName, for: call, timeout: nil) { _ in
+            request
+        } completion: { result in
+            switch result {
+            case .failure(let status): call.fail(status)
+            case .success(let shards):
+                var limits = shards.first?.answer.limits ?? []
+                let places = Dictionary(limits.indices.map { (limits[$0].limit.encoded(), $0) }) { $1 }
+                for usage in shards.dropFirst().flatMap(\.answer.limits) {
+                    guard let place = places[usage.limit.encoded()] else { continue }
+                    limits[place].runningCount &+= usage.runningCount
+                    limits[place].waitingCount &+= usage.waitingCount
+                }
+                call.respond(ListLimitsResponse(limits: limits))
+            }
+        }
     }
 
     func listLimits(_ call: any ServiceCall, _ request: ListLimitsRequest) {

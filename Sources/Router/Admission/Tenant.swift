@@ -57,9 +57,10 @@ final class Tenant {
     }
 
     /// Takes one call from the quota, which saves up for one second. False: it is used up.
-    func spend(callsPerSecond: Int, now: Nanoseconds) -> Bool {
-        let end = max(paidUntil, now) + .seconds(1) / UInt64(callsPerSecond)
-        guard end <= now + .seconds(1) else { return false }
+    func spend(callsPerSecond: Double, now: Nanoseconds) -> Bool {
+        let end = max(paidUntil, now) + Nanoseconds(min(1e9 / callsPerSecond, 1e15))
+        // The share of a shard may be less than one call a second.
+        guard end <= now + .seconds(1) || paidUntil <= now else { return false }
         paidUntil = end
         return true
     }

@@ -6,6 +6,8 @@ import RaftoralTransport
 package final class Tenants {
     /// The quota of a namespace. It is 0 for one without a quota, and nil for one that does not exist.
     package var callsPerSecond: (_ namespace: String) -> Int? = { _ in 0 }
+    /// The part of that quota which this node's group has.
+    package var fraction: (_ namespace: String) -> Double = { _ in 1 }
 
     private let clock: any Clock
     private let labelCountMax: Int
@@ -42,7 +44,9 @@ package final class Tenants {
         guard let quota = callsPerSecond(name) else { return true }
         let tenant = self[name]
         tenant.counts.callCount += 1
-        guard quota > 0, !tenant.spend(callsPerSecond: quota, now: clock.now) else { return true }
+        guard quota > 0, !tenant.spend(callsPerSecond: Double(quota) * fraction(name), now: clock.now) else {
+            return true
+        }
         tenant.counts.overQuotaCount += 1
         let reason =
             "namespace \(name) exceeds its quota of \(quota) calls a second: try again later, or have an admin raise the quota"

@@ -89,7 +89,7 @@ package struct WorkflowService: NamespaceService {
             ownerIncarnation: node.incarnation,
             requestID: request.requestID, trace: call.trace, namespace: namespace == defaultNamespace ? "" : namespace,
             options: request.options, seed: node.random.next(), principal: call.principal)
-        workflows.group.propose(.start(start)) { (outcome: Result<CommandResult, CommandError>) in
+        let answer = { (outcome: Result<CommandResult, CommandError>) in
             switch outcome {
             case .success(.started(let run, let workflowID)):
                 call.respond(StartWorkflowResponse(workflowID: workflowID, runID: run, runUUID: uuid(of: run) ?? ""))
@@ -97,6 +97,12 @@ package struct WorkflowService: NamespaceService {
             case .success(let result): call.fail(result.status.code, result.status.message + uuidNote(for: result))
             case .failure(let failure): call.fail(failure)
             }
+        }
+        guard engine.namespaces[namespace]?.isSpread == true else {
+            return workflows.group.propose(.start(start), completion: answer)
+        }
+        RoomWait.propose(on: node, while: .refused(.quotaReached(ExecutionRejection.awaitedRoom)), completion: answer) {
+            workflows.group.propose(.start(start), completion: $0)
         }
     }
 

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngine
 import RaftoralStorage
 
 // The state store has every task that waits. The leader keeps the head of each lane in memory, and reads on when workers have taken
@@ -123,7 +124,12 @@ extension TaskDispatcher {
         let hearsOfFreeSlots =
             queue.promised.isEmpty && engine.namespaces[number: queue.key.namespace]?.slotCounts.isFull == false
         for lane in level.lanes {
-            let leavesAt = isOpen ? nextTaskAt(of: lane, in: queue) : 0
+            var leavesAt = isOpen ? nextTaskAt(of: lane, in: queue) : 0
+            // A key gets a slot from the home only while its lane is here.
+            if !queue.range.isWhole, queue.settings?.keyLimit != nil {
+                let isFull = queue.fullKeys.contains(SharedLimit.hash(of: lane.key.text))
+                leavesAt = isFull ? .max : queue.rates.ofKeys.nextTaskAt(of: lane.key, now: now)
+            }
             let isHeldBack = leavesAt > now
             guard isHeldBack || lane.taskCount == 0 && lane.unread != .first else { continue }
             guard lane.entries.allSatisfy({ $0.task.run != nil && $0.expires == nil }) else { continue }

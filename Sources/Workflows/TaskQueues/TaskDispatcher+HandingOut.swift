@@ -79,6 +79,18 @@ extension TaskDispatcher {
         _ command: ExecutionCommand, in namespace: String = "", by principal: [UInt8] = [],
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
+        guard command.mayAwaitRoom, engine.namespaces[namespace]?.isSpread == true else {
+            return proposeOnce(command, in: namespace, by: principal, completion: completion)
+        }
+        RoomWait.propose(on: node, while: .refused(.awaitsRoom), completion: completion) { [self] in
+            proposeOnce(command, in: namespace, by: principal, completion: $0)
+        }
+    }
+
+    private func proposeOnce(
+        _ command: ExecutionCommand, in namespace: String, by principal: [UInt8],
+        completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
+    ) {
         let command = entries.isEmpty ? command : withoutOvertaking(command, in: namespace)
         let offers = takeOffers(for: command, in: namespace)
         guard !offers.isEmpty else {

@@ -101,6 +101,7 @@ extension TaskDispatcher {
             return nil
         }
         queue.promised.add(1, to: task.priority.fairnessKey)
+        queue.promisedMilliseconds = group.milliseconds
         return { queue.promised.add(-1, to: task.priority.fairnessKey) }
     }
 

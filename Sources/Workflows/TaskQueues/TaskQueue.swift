@@ -128,6 +128,10 @@ package final class TaskQueue {
     private(set) var generation = 0
     /// Tasks of a limited queue whose hand-outs are proposed, by their fairness keys.
     var promised: [UTF8Key: Int] = [:]
+    /// The cluster's time of the last of these proposals.
+    var promisedMilliseconds: Int64 = 0
+    /// In a spread namespace: the hashes of the keys that are at their limits, as the home has last said.
+    var fullKeys: Set<UInt64> = []
     package private(set) var pollers: Deque<Poller> = []
     /// The workers of a spread namespace, whose polls wait in lobbies.
     var watches: QueueWatches?

@@ -33,7 +33,8 @@ struct RegistryCopy {
             guard !doomed.isDeprecated else { return deliver() }
             // No run with a callback may begin while the shard waits for the others.
             workflows.group.propose(ExecutionCommand.updateNamespace(deprecates: true), in: doomed.name) {
-                if call.succeeded($0) != nil { deliver() }
+                // A full disk may refuse this entry, but then it refuses starts, too.
+                if workflows.group.diskProblem != nil || call.succeeded($0) != nil { deliver() }
             }
         }
     }

@@ -1,0 +1,221 @@
+import RaftoralBase
+import RaftoralEngineMessages
+import RaftoralTemporalMessages
+import XCTest
+
+@testable import RaftoralEngine
+
+/// Two shards of one namespace. The tests carry the messages, so that they can repeat and delay them.
+final class RemoteMessageTests: XCTestCase {
+    /// This shard has the workflow `w`, and the other one has `far`.
+    private let here = Bench()
+    private let there = Bench()
+    private var far: String { ids(of: there)[0] }
+
+    override func setUp() {
+        let hash = StableHash.workflow("w", in: defaultNamespace)
+        for range in HashRange.parts(2) {
+            (range.contains(hash) ? here : there).machine.namespaces.standard.record.hashRange = range
+        }
+        here.start()
+    }
+
+    private func ids(of bench: Bench) -> [String] {
+        (0..<40).map { "id-\($0)" }.filter { bench.machine.namespaces.standard.owns(id: $0) }
+    }
+
+    private func open(in bench: Bench) -> [(run: LogIndex, remote: RemoteMessage)] {
+        bench.machine.cache.runs.flatMap { run in run.outbox.sendable.map { (run.id.index, $0) } }
+    }
+
+    private func first(in bench: Bench) throws -> RemoteMessage { try XCTUnwrap(open(in: bench).first).remote }
+
+    @discardableResult
+    private func receive(_ remote: RemoteMessage, in bench: Bench, sent: Int64 = 1_000_000) -> MessageAnswer? {
+        let result = bench.apply(.receiveMessage(remote: remote, sentMilliseconds: sent))
+        if case .answered(let answer) = result { return answer } else { return nil }
+    }
+
+    /// Each message and each answer arrives twice.
+    private func settle(line: UInt = #line) {
+        for _ in 0..<8 {
+            for (from, to) in [(there, here), (here, there)] {
+                for (run, remote) in open(in: from) {
+                    guard let answer = receive(remote, in: to) else { continue }
+                    XCTAssertEqual(receive(remote, in: to), answer, line: line)
+                    for _ in 0..<2 { from.apply(.answerMessages(run: run, answers: [answer])) }
+                }
+            }
+        }
+        XCTAssertEqual(open(in: here).count + open(in: there).count, 0, line: line)
+    }
+
+    private func events(_ word: String, of id: String = "w") -> [String] {
+        (id == "w" ? here : there).events(id).filter { $0.lowercased().contains(word) && !$0.hasSuffix("Initiated") }
+    }
+
+    /// Completes a further workflow task of `w`, and returns the id of that event.
+    private func addResetPoint() -> Int64 {
+        here.signal("go")
+        here.complete(here.take())
+        return here.run.history.count
+    }
+
+    private func reset(to eventID: Int64, as runID: String = "reset") {
+        let request = Temporal.ResetWorkflowExecutionRequest(
+            workflowExecution: .init(workflowID: "w"), workflowTaskFinishEventID: eventID, requestID: runID)
+        here.apply(.reset(.init(runID: runID, request: request)))
+        XCTAssertEqual(here.run.state.runID, runID)
+    }
+
+    private func cancelChild(_ id: String) -> Temporal.Command.Attributes {
+        .requestCancelExternalWorkflowExecutionCommandAttributes(.init(workflowID: id, childWorkflowOnly: true))
+    }
+
+    private let wholeChild = ["childWorkflowExecutionStarted", "childWorkflowExecutionCompleted"]
+
+    func test_aChildThatEndsBeforeTheAnswerToItsStartRunsOnceAndReportsInOrder() throws {
+        here.complete(here.take(), .startChild(far))
+        receive(try first(in: here), in: there)
+        there.complete(there.take(far), .done)
+        XCTAssertNil(receive(try first(in: there), in: here))
+        settle()
+        XCTAssertEqual(events("child"), wholeChild)
+        XCTAssertEqual(there.machine.runCount, 1)
+    }
+
+    func test_aChildInheritsPriorityVersionAndRoot() {
+        let priority = Temporal.Priority(priorityKey: 1).encoded()
+        here.run.state.request.priority = priority
+        here.complete(here.take(), .startChild(far))
+        var remote = here.run.outbox.remote[0]
+        remote.versioning = RunVersioning(behavior: .pinned, version: "shop.v1", isInherited: true)
+        receive(remote, in: there)
+        XCTAssertEqual(there.run(far).request.priority, priority)
+        XCTAssertEqual(there.run(far).state.versioning?.version, "shop.v1")
+        XCTAssertEqual(there.run(far).root, here.run.execution)
+    }
+
+    func test_aRunAtTheIndexOfAForeignParentIsNoParent() {
+        let twin = ids(of: there)[1]
+        there.start(twin)
+        XCTAssertEqual(there.run(twin).id.index, here.run.id.index)
+        here.complete(here.take(), .startChild(far))
+        settle()
+        there.complete(there.take(twin), cancelChild(far))
+        XCTAssertEqual(events("cancel", of: twin), ["requestCancelExternalWorkflowExecutionFailed"])
+        here.complete(here.take(), cancelChild(far))
+        settle()
+        XCTAssertTrue(there.run(far).state.isCancelRequested)
+    }
+
+    func test_onlyMessagesToTheSameReceiverWaitForEachOther() {
+        let (near, absent) = (ids(of: here)[0], ids(of: there)[1])
+        here.complete(here.take(), .startChild(far), .signal(to: far), .signal(to: absent), .startChild(near))
+        XCTAssertNotNil(here.machine.run(workflowID: near))
+        XCTAssertEqual(here.run.outbox.sendable.map(\.message.initiatedEventID), [5, 7])
+        XCTAssertEqual(here.machine.dueRuns(at: here.now + 86_400_000, limit: 9), [])
+        settle()
+        XCTAssertEqual(
+            events("signal"), ["signalExternalWorkflowExecutionFailed", "externalWorkflowExecutionSignaled"])
+        XCTAssertEqual(events("signal", of: far), ["workflowExecutionSignaled"])
+    }
+
+    func test_aParentThatEndsWhileAStartIsInFlightAppliesItsPolicy() {
+        here.complete(here.take(), .startChild(far))
+        here.terminate()
+        XCTAssertTrue(here.run.state.hasWorkAfterEnd)
+        XCTAssertNotNil(here.run.wakeMilliseconds, "the store keeps only ended runs with deadlines")
+        settle()
+        XCTAssertEqual(there.run(far).state.status, .terminated)
+        XCTAssertNil(here.run.wakeMilliseconds)
+    }
+
+    func test_aLateCopyIsRefusedOnceItsAnswerIsForgotten() throws {
+        there.start(far)
+        here.complete(here.take(), .signal(to: far))
+        let late = try first(in: here)
+        settle()
+        let forget = ExecutionCommand.forgetAnswers(keys: [late.key], milliseconds: here.now)
+        XCTAssertEqual(there.apply(forget), .refused(.outdated))
+        there.now += 1
+        there.apply(forget)
+        there.apply(.forgetAnswers(milliseconds: 5))
+        XCTAssertEqual(there.machine.answers.all.count, 0)
+        XCTAssertNil(receive(late, in: there))
+        XCTAssertEqual(try there.machine.reloaded().answers.watermark, there.now)
+        here.complete(here.take(), .signal(to: far))
+        XCTAssertNotNil(receive(try first(in: here), in: there, sent: there.now))
+        XCTAssertEqual(events("signal", of: far).count, 2)
+    }
+
+    func test_aMessageWaitsWhileTooManyAnswersAreStored() throws {
+        here.complete(here.take(), .startChild(far))
+        for id in 0..<StoredAnswers.storedAnswerCountMax {
+            there.machine.answers.restore(StoredAnswer(key: MessageKey(id: Int64(id))))
+        }
+        XCTAssertNil(receive(try first(in: here), in: there))
+        there.apply(.forgetAnswers(keys: [MessageKey(id: 0)]))
+        settle()
+        XCTAssertEqual(there.machine.runCount, 1)
+    }
+
+    func test_anotherShardStoresNoAnswer() throws {
+        here.complete(here.take(), .signal(to: far))
+        XCTAssertEqual(here.apply(.receiveMessage(remote: try first(in: here))), .refused(.moved))
+        XCTAssertEqual(here.machine.answers.all.count, 0)
+    }
+
+    // MARK: - Resets
+
+    func test_twoResetsWhileAStartIsInFlightKeepOneChild() throws {
+        here.complete(here.take(), .startChild(far), .signal(to: far))
+        receive(try first(in: here), in: there)
+        reset(to: addResetPoint())
+        here.complete(here.take(), cancelChild(far))
+        reset(to: addResetPoint(), as: "again")
+        settle()
+        XCTAssertTrue(there.run(far).state.isCancelRequested)
+        XCTAssertEqual(events("signal", of: far).count, 1)
+        there.complete(there.take(far), .done)
+        settle()
+        XCTAssertEqual(events("child"), wholeChild)
+        XCTAssertEqual(there.machine.runCount, 1)
+    }
+
+    func test_aResetGetsTheFailureOfAStartInFlight() {
+        there.start(far)
+        here.complete(here.take(), .startChild(far))
+        reset(to: addResetPoint())
+        settle()
+        XCTAssertEqual(events("child"), ["startChildWorkflowExecutionFailed"])
+    }
+
+    func test_aResetFindsTheEndOfAChainWhoseIDWasUsedAgain() {
+        here.complete(here.take(), .startChild(far))
+        settle()
+        let point = addResetPoint()
+        there.complete(there.take(far), .continued)
+        there.pass(1_000)
+        there.complete(there.take(far), .done)
+        there.start(far)
+        reset(to: point)
+        settle()
+        XCTAssertEqual(events("child"), wholeChild)
+    }
+
+    func test_aResetRepeatsNothingThatWasAnsweredAfterTheEnd() {
+        let other = ids(of: there)[1]
+        there.start(other)
+        here.complete(here.take(), .startChild(far), .signal(to: other))
+        let point = addResetPoint()
+        here.terminate()
+        settle()
+        reset(to: point)
+        settle()
+        XCTAssertEqual(events("signal", of: other).count, 1)
+        XCTAssertEqual(events("external"), ["externalWorkflowExecutionSignaled"])
+        XCTAssertEqual(events("child"), ["childWorkflowExecutionStarted", "childWorkflowExecutionTerminated"])
+        XCTAssertEqual(there.machine.runCount, 2)
+    }
+}

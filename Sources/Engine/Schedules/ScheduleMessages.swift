@@ -16,7 +16,7 @@ extension Deliveries {
             do throws(ExecutionRejection) {
                 return OrderAnswer(toStart: try engine.perform(.start(start), &change))
             } catch {
-                return OrderAnswer(toStart: .refused(error))
+                return error == .awaitsRoom ? nil : OrderAnswer(toStart: .refused(error))
             }
         }
         guard let run = engine.lookUp(workflowID: order.workflowID), run.state.firstRunID == order.firstRunID else {

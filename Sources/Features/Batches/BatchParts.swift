@@ -44,7 +44,8 @@ struct BatchParts {
         let timeout = workflows.node.limits.node.listMillisecondsMax + Self.progressWaitMillisecondsMax
         workflows.router?.surveyShards(of: name, keepsTime: true, timeout: .milliseconds(timeout)) { first in
             let start = first > 0 && job.part?.failure == "" && starts(first) ? whole : brief
-            return SyncBatchPartRequest(namespace: name, start: start.encoded(), principal: job.principal)
+            return SyncBatchPartRequest(
+                namespace: name, start: ExecutionCommand.startBatch(start).encoded(), principal: job.principal)
         } completion: { answers in
             let survey = Survey(answers)
             guard survey.haveAllEnded else { return completion(survey) }
@@ -75,7 +76,7 @@ struct BatchParts {
     func addUp(_ job: BatchJob, in name: String, _ body: @escaping (BatchJob) -> Void) {
         guard job.awaitsParts else { return body(job) }
         workflows.router?.surveyShards(of: name, timeout: .milliseconds(Self.progressWaitMillisecondsMax)) { _ in
-            SyncBatchPartRequest(namespace: name, start: job.inquiry.encoded())
+            SyncBatchPartRequest(namespace: name, start: ExecutionCommand.startBatch(job.inquiry).encoded())
         } completion: { answers in
             let present = workflows.engine[Batches.self]?.job(job.request.jobID, in: job.namespace)
             if let present, !present.awaitsParts { return body(present) }
@@ -89,7 +90,7 @@ struct BatchParts {
     // MARK: - At each shard
 
     func syncBatchPart(_ call: any ServiceCall, _ request: SyncBatchPartRequest) {
-        guard let asked = try? ExecutionCommand.StartBatch(stored: request.start), var part = asked.part else {
+        guard case .startBatch(let asked)? = try? ExecutionCommand(stored: request.start), var part = asked.part else {
             return call.fail(.invalidArgument, "the request names no batch job")
         }
         let name = request.namespaceName

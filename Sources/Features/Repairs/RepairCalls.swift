@@ -69,7 +69,7 @@ struct RepairCalls {
     }
 
     func resetRelative(_ call: any ServiceCall, _ request: ResetRelativeRequest) {
-        guard let reset = try? ExecutionCommand.Reset(stored: request.command) else {
+        guard let reset = ExecutionCommand.Reset(command: request.command) else {
             return call.fail(.invalidArgument, "the request has no reset")
         }
         session(in: request.namespaceName, for: call).reset(reset, by: request.principal) { _ in

@@ -84,7 +84,9 @@ struct RepairPlanner {
         let level = Int(question.level)
         if question.initiatedEventID == 0 {
             let repair = try plan(child: .init(workflowID: question.workflowID, runID: question.run), level: level)
-            (answer.plan, answer.resets) = (repair?.plan, repair?.resets.map { $0.encoded() } ?? [])
+            (answer.plan, answer.resets) = (
+                repair?.plan, repair?.resets.map { ExecutionCommand.reset($0).encoded() } ?? []
+            )
         } else if let parent = try reader.workflow(question.workflowID, run: question.run, in: namespace) {
             do {
                 answer.mayHaveReacted = try mayHaveReacted(parent, toChildOf: question.initiatedEventID, level: level)
@@ -255,7 +257,7 @@ struct RepairPlanner {
             isTooLarge =
                 answer.isTooLarge || runCount > Self.repairedRunCountMax || byteCount > Self.repairedByteCountMax
             if isTooLarge { return PlannedRepair(plan: RepairPlan(obstacle: Self.excess)) }
-            return PlannedRepair(plan: plan, resets: answer.resets.compactMap { try? .init(stored: $0) })
+            return PlannedRepair(plan: plan, resets: answer.resets.compactMap { ExecutionCommand.Reset(command: $0) })
         }
         guard let last = try newest(child.workflowID), last.state.firstRunID == child.runID else {
             return PlannedRepair(

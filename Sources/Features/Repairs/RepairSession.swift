@@ -95,7 +95,8 @@ struct RepairSession {
         guard workflows.engine.namespaces[namespace]?.owns(id: id) == false else {
             return reset(next, by: principal) { _ in proceed() }
         }
-        send(ResetRelativeRequest(namespace: namespace, command: next.encoded(), principal: principal), about: id) {
+        let command = ExecutionCommand.reset(next).encoded()
+        send(ResetRelativeRequest(namespace: namespace, command: command, principal: principal), about: id) {
             _ in proceed()
         }
     }
@@ -149,5 +150,13 @@ struct RemoteRelatives {
         let answer = answers[question.encoded()]
         if answer == nil { questions.append(question) }
         return answer
+    }
+}
+
+extension ExecutionCommand.Reset {
+    /// Returns nil unless the bytes are the command of a reset.
+    init?(command: [UInt8]) {
+        guard case .reset(let reset)? = try? ExecutionCommand(stored: command) else { return nil }
+        self = reset
     }
 }

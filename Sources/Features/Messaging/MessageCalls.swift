@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralCluster
+@_spi(Injected) import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages
@@ -47,6 +47,13 @@ struct MessageCalls {
         _ command: ExecutionCommand.ReceiveMessage, in namespace: String, for call: any ServiceCall,
         completion: @escaping (MessageAnswer?) -> Void
     ) {
+        // A repeated batch needs entries only for its rest, so it ends in time even in a slow group.
+        let engine = workflows.engine
+        if let known = engine.answers[command.remote.key, in: command.namespace],
+            !workflows.node.configuration.injectedBugs.contains(.forgetsAnswers)
+        {
+            return completion(known)
+        }
         func propose() {
             workflows.dispatcher.propose(.receiveMessage(command), in: namespace) { result in
                 if case .success(.answered(let answer)) = result { completion(answer) } else { completion(nil) }

@@ -18,7 +18,7 @@ final class MessageCarrier: EffectJob {
     private var lines: [Namespace.Number: [MessageLine]] = [:]
     private var sources: [any MessageSource] = []
     /// The term in which this node has opened its lines.
-    private var term: Term?
+    private var term: RaftoralBase.Term?
     private let counts = Counts()
 
     init(_ workflows: Workflows, _ router: Router) { (self.workflows, self.router) = (workflows, router) }

@@ -21,7 +21,7 @@ package struct NamespaceMap {
     /// An old claim may include a half that has gone to a higher group since.
     private static func insert(_ shard: Shard, into known: inout [Shard]) {
         guard !known.contains(where: { $0.range.contains(shard.range.first) }) else { return }
-        let place = known.partitioningIndex { $0.range.first > shard.range.first }
+        let place = known.firstIndex { $0.range.first > shard.range.first } ?? known.count
         let last = place < known.count ? min(shard.range.last, known[place].range.first - 1) : shard.range.last
         known.insert((HashRange(first: shard.range.first, last: last), shard.group), at: place)
     }

@@ -113,7 +113,7 @@ package struct CommandSummary {
         case .endBatch(let command): concerns(command.jobID)
         case .split(let command): (namespace, target) = ("", "group \(command.plan)")
         case .endSplit(let command): (namespace, target) = ("", "group \(command.plan)")
-        case .limitNamespace, .expireRuns, .dropStrays, .copySettings: concerns(namespace)
+        case .limitNamespace, .allot, .expireRuns, .dropStrays, .copySettings: concerns(namespace)
         case .registerNamespace(let command):
             concerns(command.record.name)
             namespace = target

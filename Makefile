@@ -198,6 +198,7 @@ simulate-speed: deps ## measure how much faster than real time the simulator run
 
 simulate-scale: deps ## measure the busiest of 50 simulated nodes
 	@$(if $(PROGRAMS),,$(SIMULATOR_BUILD) --product raftoral-sim)
+	@$(SIMULATOR) --scale --no-shards
 	@$(SIMULATOR) --scale
 
 fuzz: deps ## run libFuzzer, SECONDS=60 for each target

@@ -80,10 +80,12 @@ public enum ScenarioKind: Sendable {
     case swiftRepair
     /// The only pinned run of a draining version passes its work on to a child, again and again.
     case drainage
+    /// An operator resets a parent whose children are just beginning and ending.
+    case adoption
 
     /// Seeds with spread namespaces play these besides the ordinary ones, and so some of them twice as often.
     static let acrossShards: [ScenarioKind] = [
-        .drainage, .drainage, .nexus, .limits, .quotas, .schedule, .overlap, .reset, .batch,
+        .drainage, .drainage, .adoption, .adoption, .nexus, .limits, .quotas, .schedule, .overlap, .reset, .batch,
     ]
 
     public static let ordinary: [ScenarioKind] = [
@@ -138,6 +140,7 @@ public enum ScenarioKind: Sendable {
         case .move: Script(client, rule: MoveScenario.rule, write: MoveScenario.write)
         case .swiftRepair: Script(client, rule: SwiftRepairScenario.rule, write: SwiftRepairScenario.write)
         case .repair: Script(client, rule: RepairScenario.rule, write: RepairScenario.write)
+        case .adoption: Script(client, rule: AdoptionScenario.rule, write: AdoptionScenario.write)
         case .drainage: Script(client, rule: DrainageScenario.rule, write: DrainageScenario.write)
         case .quotas: Script(client, rule: QuotaScenario.rule, write: QuotaScenario.write)
         }

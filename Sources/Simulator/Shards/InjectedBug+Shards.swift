@@ -14,7 +14,7 @@ extension InjectedBug {
         storyBug("a closed parent misses a child", .missesLateChildren, .lateAnswers, Families.orphanRule),
         storyBug("a message does not raise the time", .skipsTimeOfRequests, .lateAnswers, GroupChecker.cutRule),
         storyBug("an answer does not raise the time", .skipsTimeOfAnswers, .lateAnswers, GroupChecker.cutRule),
-        storyBug("a notice never expires", .keepsNotices, .lostAnswers, Families.rule),
+        storyBug("a notice never expires", .keepsNotices, .lostNotice, ShardStory.noticeRule),
         shardBug("each shard takes a whole limit", .limitsEachShard, LimitChecker.rule) {
             $0.playAcrossShards(.limits)
         },

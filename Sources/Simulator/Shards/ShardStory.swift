@@ -13,7 +13,10 @@ package enum ShardStory: CaseIterable, Sendable, Story {
     case absentSender
     /// Each shard in turn loses all its nodes.
     case deadShard
+    /// The node at which a poll waits loses power, and then gets the notice of a task.
+    case lostNotice
 
+    static let noticeRule = "a task does not wait for a node that is gone"
     static let isolationRule = "a dead shard stops only its own workflows"
 
     func play(in simulation: Simulation, _ groups: SimulatedGroups) {
@@ -24,6 +27,7 @@ package enum ShardStory: CaseIterable, Sendable, Story {
         case .lateAnswers: stage.playLateAnswers()
         case .lostAnswers: stage.playLostAnswers()
         case .absentSender: stage.playAbsentSender()
+        case .lostNotice: stage.playLostNotice()
         case .deadShard: stage.playDeadShard()
         }
     }
@@ -126,6 +130,40 @@ private struct Stage {
             leader.end(silently: false, losesUnsynced: false)
             simulation.startAgain(leader, after: duration)
         }
+    }
+
+    func playLostNotice() {
+        groups.addSpares(2)
+        let (spares, client) = (machines(of: .spare), simulation.operators.client(named: "noticed"))
+        let poll = Temporal.PollWorkflowTaskQueueRequest(
+            namespace: defaultNamespace, taskQueue: .init(name: client.name))
+        var hasTask = false
+        func ask(_ machine: SimulatedMember) {
+            simulation.operators.loop.deliver {
+                let connection = client.connect()
+                connection.target = machine.address
+                client.callOnce(
+                    ScenarioClient.Path.pollWorkflowTaskQueue, poll, ScenarioWorker.WorkflowTask.self, over: connection,
+                    waitSeconds: 30
+                ) {
+                    hasTask = hasTask || (try? $0.get())?.taskToken.isEmpty == false
+                }
+            }
+        }
+        guard let lost = spares.first, let other = spares.last else { return }
+        simulation.pass(.seconds(1))
+        ask(lost)
+        simulation.pass(.milliseconds(200))
+        ask(other)
+        simulation.pass(.milliseconds(100))
+        lost.end(silently: true, losesUnsynced: false)
+        client.connection.target = other.address
+        simulation.operators.loop.deliver { client.send(client.startRequest(client.name)) }
+        if !simulation.pass(.seconds(1), until: { hasTask }) {
+            client.fail(ShardStory.noticeRule, "the other poll has no task after 1 s")
+        }
+        lost.start()
+        awaitFamilies(2)
     }
 
     func playDeadShard() {

@@ -234,7 +234,7 @@ final class MessagesHostileBytesTests: XCTestCase {
         expect(Command.self, [], "raftoral.WorkflowCommand", .noKnownAlternative)
         expect(Command.self, [0x7A, 0], "raftoral.WorkflowCommand", .noKnownAlternative)
         expect(RaftEnvelope.self, [0x12, 0], "raftoral.WorkflowCommand", .noKnownAlternative)
-        expect(MembershipCommand.self, [0x22, 0], "raftoral.state.DirectoryCommand", .noKnownAlternative)
+        expect(MembershipCommand.self, [0x7A, 0], "raftoral.state.DirectoryCommand", .noKnownAlternative)
     }
 
     func test_theLastOfSeveralAlternativesWins() throws {

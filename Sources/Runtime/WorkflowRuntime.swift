@@ -129,8 +129,15 @@ public final class WorkflowRuntime {
         startQueued()
     }
 
-    /// Takes up what the machine says this life of the node owns: after a machine has been restored, and after a split.
+    /// Takes up what the machine says this life of the node owns: after a machine has been restored.
     public func resume() {
+        guard !isStopped else { return }
+        for run in runs.runs(ownedBy: node, incarnation) { enqueue(run) }
+        startQueued()
+    }
+
+    /// Takes up the runs that were passed over while a split had frozen them. Parked ones stay parked.
+    package func resumePassedOver() {
         guard !isStopped else { return }
         for run in runs.runs(ownedBy: node, incarnation)
         where executions[run] == nil && !parked.contains(run) && !unregistered.contains(run) { enqueue(run) }

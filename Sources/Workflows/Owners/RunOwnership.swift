@@ -120,7 +120,7 @@ final class RunOwnership {
 
     /// Executions rest through a freeze, so an aborted split repeats no step. Runs whose turn came meanwhile were passed over.
     func didChangeOwnership() {
-        runtime.resume()
+        runtime.resumePassedOver()
         node.reconcileSoon()
     }
 

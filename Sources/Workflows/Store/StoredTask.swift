@@ -96,13 +96,16 @@ struct StoredTask: Hashable {
     }
 
     /// - Parameter filter: nil counts the tasks of all versions.
-    static func backlog(of queue: TaskQueueKey, _ filter: VersionFilter? = nil, in database: StateDatabase)
+    static func backlog(
+        of queue: TaskQueueKey, _ filter: VersionFilter?, _ owned: OwnedRows, in database: StateDatabase
+    )
         throws(StorageError) -> Backlog
     {
         var backlog = Backlog()
         try database.each(
-            "SELECT priority, due_ms FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ?"
-                + (filter == nil ? "" : " AND \(VersionFilter.condition)"), queue.values + (filter?.values ?? [])
+            "SELECT priority, due_ms FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ? AND \(OwnedRows.ofTask)"
+                + (filter == nil ? "" : " AND \(VersionFilter.condition)"),
+            queue.values + owned.taskValues + (filter?.values ?? [])
         ) {
             backlog.add(level: Int32(clamping: $0.integer(0)), dueMilliseconds: $0.integer(1))
         }

@@ -16,10 +16,11 @@ extension Workflows {
     ) {
         let unread = queues.map { $0.isInMemory ? nil : (key: $0.queue.key, filter: $0.filter) }
         guard unread.contains(where: { $0 != nil }) else { return completion(queues) }
+        let owned = OwnedRows(queues.first.flatMap { engine.namespaces[number: $0.queue.key.namespace] })
         runs.scan(for: call, of: queues.first?.queue.key.namespace) { database throws(StorageError) in
             try unread.map { queue throws(StorageError) in
                 try queue.map { queue throws(StorageError) in
-                    try StoredTask.backlog(of: queue.key, queue.filter, in: database)
+                    try StoredTask.backlog(of: queue.key, queue.filter, owned, in: database)
                 }
             }
         } completion: { backlogs in

@@ -137,7 +137,7 @@ extension Change {
     /// A recovery may give the index to another entry, so the index alone would not do.
     fileprivate mutating func makeMessageID() -> Int64 {
         messageCount += 1
-        var hash = StableHash(seed: entropy)
+        var hash = StableHash(seed: StableHash(seed: entropy).mixed)
         hash.add(index.rawValue)
         hash.add(UInt64(messageCount))
         return Int64(hash.mixed >> 1)

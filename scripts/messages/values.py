@@ -78,6 +78,8 @@ class Values:
         number = proto.NUMBERS.get(item.type)
         if number is None:
             raise SchemaError(f"{message.full_name}.{item.name} has a type that proto3 does not know")
+        if special == "HashRange":
+            return Coding(special, "0", "HashRange(rawValue: {c})", of_number(item.type, "{value}.rawValue"))
         if special and number == "UInt64":
             return Coding(special, "0", 'try FieldReader.identifier({c}, "{name}")', of_number(item.type, "{value}.rawValue"))
         if special and number == "UInt32":

@@ -67,7 +67,7 @@ extension Allotment: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             changedIndex: try FieldReader.identifier(raw.pointee.changed_index, "raftoral.engine.Allotment.changed_index"),
-            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.engine.Allotment.hash_range"),
+            hashRange: HashRange(rawValue: raw.pointee.hash_range),
             ceilings: try FieldReader.list(raw.pointee.n_ceilings, raw.pointee.ceilings) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.Allotment.ceilings") },
             handovers: try FieldReader.list(raw.pointee.n_handovers, raw.pointee.handovers) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.Allotment.handovers") })
     }
@@ -200,7 +200,7 @@ extension ExecutionCommand.Allot: ProtobufMapped {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             changedIndex: try FieldReader.identifier(raw.pointee.changed_index, "raftoral.engine.Allot.changed_index"),
-            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.engine.Allot.hash_range"),
+            hashRange: HashRange(rawValue: raw.pointee.hash_range),
             ceilings: try FieldReader.list(raw.pointee.n_ceilings, raw.pointee.ceilings) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.Allot.ceilings") },
             endedHandovers: try FieldReader.list(raw.pointee.n_ended_handovers, raw.pointee.ended_handovers) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.Allot.ended_handovers") },
             storedByteCount: raw.pointee.stored_byte_count)
@@ -265,7 +265,7 @@ extension ShardUsage: ProtobufMessage {
             ledger: raw.pointee.ledger,
             startedIndex: try FieldReader.identifier(raw.pointee.started_index, "raftoral.engine.ShardUsage.started_index"),
             sequence: raw.pointee.sequence,
-            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.engine.ShardUsage.hash_range"),
+            hashRange: HashRange(rawValue: raw.pointee.hash_range),
             knownIndex: try FieldReader.identifier(raw.pointee.known_index, "raftoral.engine.ShardUsage.known_index"),
             limits: try FieldReader.list(raw.pointee.n_limits, raw.pointee.limits) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ShardUsage.limits") },
             ceilings: try FieldReader.list(raw.pointee.n_ceilings, raw.pointee.ceilings) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ShardUsage.ceilings") },

@@ -1080,7 +1080,7 @@ extension ExecutionCommand.DropStrays: ProtobufMapped {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             number: raw.pointee.number,
-            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.engine.DropStrays.hash_range"),
+            hashRange: HashRange(rawValue: raw.pointee.hash_range),
             countedRuns: try FieldReader.list(raw.pointee.n_counted_runs, raw.pointee.counted_runs) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.DropStrays.counted_runs") },
             otherRuns: try FieldReader.list(raw.pointee.n_other_runs, raw.pointee.other_runs) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.DropStrays.other_runs") },
             isLast: raw.pointee.is_last != 0)
@@ -1306,7 +1306,7 @@ extension NamespaceRecord: ProtobufMessage {
             allotment: try FieldReader.message(raw.pointee.allotment),
             reportedByteCount: raw.pointee.reported_byte_count,
             groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.engine.NamespaceRecord.group_id"),
-            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.engine.NamespaceRecord.hash_range"),
+            hashRange: HashRange(rawValue: raw.pointee.hash_range),
             hasStrays: raw.pointee.has_strays != 0)
     }
 
@@ -2197,7 +2197,7 @@ extension BatchPart: ProtobufMessage {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.engine.BatchPart.hash_range"),
+            hashRange: HashRange(rawValue: raw.pointee.hash_range),
             homeMilliseconds: raw.pointee.home_milliseconds,
             hasEnded: raw.pointee.has_ended != 0,
             failure: try FieldReader.text(raw.pointee.failure, "raftoral.engine.BatchPart.failure"),

@@ -128,7 +128,7 @@ extension ExportRunsResponse: ProtobufMessage {
             isCut: raw.pointee.is_cut != 0,
             omitted: try FieldReader.list(raw.pointee.n_omitted, raw.pointee.omitted) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ExportRunsResponse.omitted") },
             swiftCount: raw.pointee.swift_count,
-            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.ExportRunsResponse.hash_range"))
+            hashRange: HashRange(rawValue: raw.pointee.hash_range))
     }
 
     @_effects(releasenone)

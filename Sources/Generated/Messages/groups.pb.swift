@@ -84,8 +84,8 @@ extension NamespacePlace: ProtobufMessage {
             name: try FieldReader.text(raw.pointee.name, "raftoral.NamespacePlace.name"),
             number: raw.pointee.number,
             id: try FieldReader.text(raw.pointee.id, "raftoral.NamespacePlace.id"),
-            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.NamespacePlace.hash_range"),
-            keptHashRange: try FieldReader.identifier(raw.pointee.kept_hash_range, "raftoral.NamespacePlace.kept_hash_range"),
+            hashRange: HashRange(rawValue: raw.pointee.hash_range),
+            keptHashRange: HashRange(rawValue: raw.pointee.kept_hash_range),
             hasStrays: raw.pointee.has_strays != 0)
     }
 

@@ -1462,7 +1462,7 @@ extension ForwardedAnswer: ProtobufMessage {
             hasCounted: raw.pointee.has_counted != 0,
             isFit: raw.pointee.is_fit != 0,
             forbidsRepetition: raw.pointee.forbids_repetition != 0,
-            hashRange: try FieldReader.identifier(raw.pointee.hash_range, "raftoral.ForwardedAnswer.hash_range"))
+            hashRange: HashRange(rawValue: raw.pointee.hash_range))
     }
 
     @_effects(releasenone)

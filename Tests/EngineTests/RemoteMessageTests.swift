@@ -152,7 +152,7 @@ final class RemoteMessageTests: XCTestCase {
     func test_aMessageWaitsWhileTooManyAnswersAreStored() throws {
         here.complete(here.take(), .startChild(far))
         for id in 0..<StoredAnswers.storedAnswerCountMax {
-            there.machine.answers.restore(StoredAnswer(key: MessageKey(id: Int64(id))))
+            there.machine.answers.restore(StoredAnswer(key: MessageKey(id: Int64(id)), answer: MessageAnswer()))
         }
         XCTAssertNil(receive(try first(in: here), in: there))
         there.apply(.forgetAnswers(keys: [MessageKey(id: 0)]))

@@ -61,7 +61,7 @@ final class ShardMessageTests: ClusterOfShards {
 
         // Only the store tells the next leader of the ended sender.
         source.end()
-        for machine in [source, lost] { machine.start(untilItLeads: false) }
+        for machine in [source, lost] { _ = machine.start(untilItLeads: false) }
         letTimePass(.seconds(10))
         let names = try history(of: far).compactMap { event -> String? in
             guard case .workflowExecutionSignaledEventAttributes(let signal)? = event.attributes else { return nil }
@@ -87,11 +87,11 @@ final class ShardMessageTests: ClusterOfShards {
         source.end()
         letTimePass(.seconds(15))
         target.shutDown()
-        target.start(untilItLeads: false)
+        _ = target.start(untilItLeads: false)
         letTimePass(.seconds(3))
         let new = try halve(groups[2])
         XCTAssertEqual(try engine(of: new).answers.all.count, 1)
-        source.start(untilItLeads: false)
+        _ = source.start(untilItLeads: false)
         letTimePass(.seconds(20))
         XCTAssertEqual(try count(.externalWorkflowExecutionSignaled, in: sender), 1)
         XCTAssertEqual(try count(.workflowExecutionSignaled, in: receiver), 1)

@@ -61,9 +61,10 @@ final class RemoteMessageTests: XCTestCase {
         return here.run.history.count
     }
 
-    private func reset(to eventID: Int64, as runID: String = "reset") {
+    private func reset(to eventID: Int64, of base: String = "", as runID: String = "reset") {
         let request = Temporal.ResetWorkflowExecutionRequest(
-            workflowExecution: .init(workflowID: "w"), workflowTaskFinishEventID: eventID, requestID: runID)
+            workflowExecution: .init(workflowID: "w", runID: base), workflowTaskFinishEventID: eventID, requestID: runID
+        )
         here.apply(.reset(.init(runID: runID, request: request)))
         XCTAssertEqual(here.run.state.runID, runID)
     }
@@ -181,6 +182,19 @@ final class RemoteMessageTests: XCTestCase {
         settle()
         XCTAssertEqual(events("child"), wholeChild)
         XCTAssertEqual(there.machine.runCount, 1)
+    }
+
+    func test_furtherResetsOfTheSameRunRepeatNoMessageThatWasInFlight() {
+        there.start(far)
+        here.complete(here.take(), .signal(to: far))
+        let (point, base) = (addResetPoint(), here.run.state.runID)
+        reset(to: point)
+        reset(to: point, of: base, as: "before the answer")
+        settle()
+        reset(to: point, of: base, as: "after the answer")
+        settle()
+        XCTAssertEqual(events("signal", of: far).count, 1)
+        XCTAssertEqual(events("external"), ["externalWorkflowExecutionSignaled"])
     }
 
     func test_aResetGetsTheFailureOfAStartInFlight() {

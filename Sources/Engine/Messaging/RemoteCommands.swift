@@ -58,7 +58,7 @@ extension ExecutionCommand.AnswerMessages: EngineCommand {
         }
         guard let sender = engine.lookUp(.index(run)) else { return .done }
         for answer in answers {
-            // The answer may be a repetition, or a reset may have moved the message.
+            // The answer may be a repetition.
             guard let place = sender.outbox.remote.firstIndex(where: { $0.key.id == answer.id }) else { continue }
             let remote = sender.outbox.remote[place]
             engine.update(sender, &change) { run, _ in run.outbox.removeRemote(at: place) }

@@ -78,18 +78,29 @@ extension OutboxPart {
     /// the adoptions between them, without which a child would not know the sender as its parent.
     func passRemote(toReset next: inout ExecutionState) {
         guard !remote.isEmpty else { return }
-        let (open, children) = (Set(next.outbox.map(\.initiatedEventID)), Set(next.children.map(\.initiatedEventID)))
-        func moves(_ remote: RemoteMessage) -> Bool {
+        let open = Set(next.outbox.map(\.initiatedEventID))
+        let policies = Dictionary(next.children.map { ($0.initiatedEventID, $0.parentClosePolicy) }) { $1 }
+        func isInherited(_ remote: RemoteMessage) -> Bool {
             if case .adoption(let adoption)? = remote.message.content {
-                return children.contains(adoption.child.initiatedEventID)
+                return policies[adoption.child.initiatedEventID] != nil
             }
             return open.contains(remote.message.initiatedEventID) && !remote.onlyFindsChild
         }
-        next.remoteOutbox = remote.filter(moves)
-        let moved = Set(next.remoteOutbox.map(\.message.initiatedEventID))
-        next.outbox.removeAll { moved.contains($0.initiatedEventID) }
-        run.state.remoteOutbox.removeAll(where: moves)
-        measure()
+        next.remoteOutbox = remote.filter(isInherited).map { inherited in
+            guard case .startChild(var child)? = inherited.message.content else { return inherited }
+            var start = inherited
+            child.parentClosePolicy = policies[inherited.message.initiatedEventID] ?? child.parentClosePolicy
+            start.message.content = .startChild(child)
+            return start
+        }
+        let inherited = Set(next.remoteOutbox.map(\.message.initiatedEventID))
+        next.outbox.removeAll { inherited.contains($0.initiatedEventID) }
+        // This run collects the same answers, so that a second reset of it repeats nothing. The children are no longer its own.
+        for place in remote.indices where isInherited(remote[place]) {
+            guard case .startChild(var child)? = remote[place].message.content else { continue }
+            child.parentClosePolicy = .abandon
+            run.state.remoteOutbox[place].message.content = .startChild(child)
+        }
     }
 
     /// The adoptions of a child whose start was in flight have waited behind that start for its run id, which is empty if it failed.

@@ -90,7 +90,6 @@ final class GroupChecker {
                     Self.freezeRule, "group \(entry.group), index \(index): \(run.request.workflowID), run \(run.id)")
             }
         }
-        changed.sort { $0.id.index < $1.id.index }
         messages.observe(changed, in: entry.group, index: index, milliseconds: newestMilliseconds[entry.group] ?? 0)
         limits.observe(changed, index: index)
     }

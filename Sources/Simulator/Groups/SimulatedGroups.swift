@@ -16,6 +16,8 @@ final class SimulatedGroups {
     private(set) var families: Families?
     /// A story hears of each step just after the turn in which a node has taken it.
     var onStep: (GroupChecker.Step, GroupRecord) -> Void = { _, _ in }
+    /// It hears of a message between shards in the middle of the turn in which that acts.
+    var onCrossing: (_ sender: GroupID, _ receiver: GroupID) -> Void = { _, _ in }
     private unowned let simulation: Simulation
     private var random: SeededRandom
     private var requestCount = 0
@@ -89,7 +91,7 @@ final class SimulatedGroups {
         statistics.addedGroups = membership.groups.count { !$0.isSplit }
         statistics.splits = membership.groups.count { $0.isSplit && $0.exists }
         statistics.halvings = membership.groups.count {
-            $0.exists && truth.moving[$0.groupID]?.first?.keptHashRange.isWhole == false
+            $0.exists && $0.namespaces.first?.keptHashRange.isWhole == false
         }
         statistics.families = families?.endedCount ?? 0
         statistics.abortedSplits = aborted.count
@@ -216,6 +218,7 @@ final class SimulatedGroups {
     /// The message has just acted, and its answer has not left yet.
     private func followMessage(from sender: GroupID, to receiver: GroupID) {
         simulation.statistics.crossings += 1
+        onCrossing(sender, receiver)
         simulation.world.schedule(after: 0) { [unowned self] in
             guard simulation.isRough, !simulation.isCalmed, random.chance(perMille: profile.lostAnswerPerMille) else {
                 return

@@ -74,6 +74,7 @@ final class ScenarioClient {
         goalTimer?.cancel()
         for connection in connections { connection.close() }
         onClose()
+        onClose = {}
     }
 
     // MARK: - Rules

@@ -63,8 +63,6 @@ private struct Stage {
     let simulation: Simulation
     let groups: SimulatedGroups
 
-    private var messages: MessageChecker { simulation.checker.groups.messages }
-
     private func machines(of group: GroupID) -> [SimulatedMember] {
         simulation.active.filter { groups.group(of: $0) == group }
     }
@@ -88,7 +86,7 @@ private struct Stage {
     }
 
     func playLateAnswers() {
-        messages.onCrossing = { sender, receiver in
+        groups.onCrossing = { sender, receiver in
             guard simulation.random.chance(perMille: 500) else { return }
             simulation.cut(for: .milliseconds(300), machines(of: receiver), machines(of: sender), bothWays: false)
         }
@@ -99,21 +97,21 @@ private struct Stage {
             groups.disasters.backUp()
             awaitFamilies(2)
         }
-        (simulation.isRough, messages.onCrossing) = (false, { _, _ in })
+        (simulation.isRough, groups.onCrossing) = (false, { _, _ in })
     }
 
     func playLostAnswers() {
-        messages.onCrossing = { sender, _ in
+        groups.onCrossing = { sender, _ in
             if simulation.random.chance(perMille: 300) { crashLeader(of: sender, for: .milliseconds(200)) }
         }
         awaitFamilies(4)
-        messages.onCrossing = { _, _ in }
+        groups.onCrossing = { _, _ in }
     }
 
     func playAbsentSender() {
         groups.addSpares(1)
         var hasCrashed = false
-        messages.onCrossing = { sender, _ in
+        groups.onCrossing = { sender, _ in
             guard sender != .firstWorkflows, !hasCrashed else { return }
             hasCrashed = true
             crashLeader(of: sender, for: .seconds(25))

@@ -194,14 +194,14 @@ extension TaskDispatcher {
     func handOut(_ token: TaskToken, _ requestID: String) {
         switch offered.removeValue(forKey: requestID) {
         case .waiting(let poller)? where poller.call.isCancelled:
-            if !injectedBugs.contains(.keepsTasksOfDeadPolls) { returns.giveBack(token) }
+            if !injectedBugs.contains(.keepsTasksOfDeadPolls) { returns.requeue(token) }
         case .waiting(let poller)? where recentTasks.isOutdated(PollCopy(poller.call)):
-            returns.giveBack(token)
+            returns.requeue(token)
             poller.end().sendToLeader()
         // The same entry, or one that was applied with it, may have ended the task.
         case .waiting(let poller)?:
             if !give(token, to: poller), !injectedBugs.contains(.forgetsPolls) { pollAgain(poller) }
-        case .released?: returns.giveBack(token)
+        case .released?: returns.requeue(token)
         case nil: claim(token, requestID)
         }
     }
@@ -236,7 +236,7 @@ extension TaskDispatcher {
                 staleCaches.evicts(
                     run, from: poller,
                     resume: { [weak weakTarget] in
-                        weakTarget?.object.returns.giveBack(workflowTask: token)
+                        weakTarget?.object.returns.requeue(workflowTask: token)
                     })
             {
                 return true
@@ -261,7 +261,7 @@ extension TaskDispatcher {
         if isLeading, !poller.call.callID.isEmpty {
             // One answer has one task: the worker has not heard of the other, which a former leader handed out.
             let poll = PollCopy(poller.call)
-            if let other = recentTasks.take(poll), other != token { returns.giveBack(other) }
+            if let other = recentTasks.take(poll), other != token { returns.requeue(other) }
             recentTasks.add(token, of: poll, now: now)
         }
         if poller.isVisit, let queue { notices.didServe(poller, in: queue) }

@@ -5,7 +5,7 @@ import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralRouter
 
-/// Gives back tasks that were handed out and have not reached a worker, also after a split has taken their run to another group.
+/// Requeues tasks that were handed out and have not reached a worker, also after a split has taken their run to another group.
 /// A second return of a token does nothing.
 final class TaskReturns {
     weak var router: Router?
@@ -14,24 +14,24 @@ final class TaskReturns {
 
     init(_ group: any Group, _ machine: EngineMachine) { (self.group, self.machine) = (group, machine) }
 
-    func giveBack(workflowTask token: TaskToken) { propose(.returnWorkflowTask(token: token), token) }
-    func giveBack(activity token: TaskToken) { propose(.returnActivity(token: token), token) }
+    func requeue(workflowTask token: TaskToken) { propose(.returnWorkflowTask(token: token), token) }
+    func requeue(activity token: TaskToken) { propose(.returnActivity(token: token), token) }
 
     /// A token does not say which kind of task it has, so one of the two commands does nothing.
-    func giveBack(_ token: TaskToken) {
-        giveBack(workflowTask: token)
-        giveBack(activity: token)
+    func requeue(_ token: TaskToken) {
+        requeue(workflowTask: token)
+        requeue(activity: token)
     }
 
     /// For the answer to a forwarded poll that has come after its worker has gone.
-    func giveBack(encoded bytes: [UInt8]?) {
+    func requeue(encoded bytes: [UInt8]?) {
         // Queries have tokens of another kind, without a run.
         guard let bytes, !bytes.isEmpty, let token = try? TaskToken(decoding: bytes), token.run > 0 else { return }
-        giveBack(token)
+        requeue(token)
     }
 
     func returnTask(_ call: any ServiceCall, _ request: ReturnTaskRequest) {
-        giveBack(encoded: request.taskToken)
+        requeue(encoded: request.taskToken)
         call.respond(MessageResponse(success: true))
     }
 

@@ -71,10 +71,10 @@ extension TemporalService {
 
     private func registerPolls(on router: Router) {
         screenPolls(serve(Self.pollWorkflowTaskQueue, on: router)).abandon = {
-            dispatcher.returns.giveBack(encoded: try? Temporal.PollWorkflowTaskQueueResponse(decoding: $0).taskToken)
+            dispatcher.returns.requeue(encoded: try? Temporal.PollWorkflowTaskQueueResponse(decoding: $0).taskToken)
         }
         screenPolls(serve(Self.pollActivityTaskQueue, on: router)).abandon = {
-            dispatcher.returns.giveBack(encoded: try? Temporal.PollActivityTaskQueueResponse(decoding: $0).taskToken)
+            dispatcher.returns.requeue(encoded: try? Temporal.PollActivityTaskQueueResponse(decoding: $0).taskToken)
         }
         serve(Self.shutdownWorker, on: router).screen = { _, request in
             dispatcher.endedWorkers.add(request.workerInstanceKey, in: request.namespaceName, now: node.clock.now)

@@ -75,8 +75,8 @@ extension TemporalService {
             let run = engine.run(token.run)
             // They are handed out already: a worker that has gone gives them back.
             if call.isCancelled {
-                if let next { dispatcher.returns.giveBack(workflowTask: next) }
-                for token in activities { dispatcher.returns.giveBack(activity: token) }
+                if let next { dispatcher.returns.requeue(workflowTask: next) }
+                for token in activities { dispatcher.returns.requeue(activity: token) }
             }
             let tasks = activities.compactMap { run?.activities.taskAnswer($0) }
             let byteCount = next == nil ? 0 : tasks.reduce(0) { $0 + 8 + $1.encoded().count }

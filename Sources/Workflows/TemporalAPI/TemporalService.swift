@@ -28,7 +28,7 @@ package struct TemporalService: NamespaceService {
         let request = prepared(request)
         execute(.init(runID: node.makeRunID(), request: request), for: call) { result in
             guard case .started(let index, let runID, let isNew, let task) = result else { return nil }
-            if let task, call.isCancelled { dispatcher.returns.giveBack(workflowTask: task) }
+            if let task, call.isCancelled { dispatcher.returns.requeue(workflowTask: task) }
             let run = engine.run(index)
             return Temporal.StartWorkflowExecutionResponse(
                 runID: runID,

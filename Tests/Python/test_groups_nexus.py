@@ -104,6 +104,19 @@ def test_a_namespace_of_another_group_is_registered_described_and_deleted(shared
     assert listed(p)["post"].id != info.id
 
 
+def test_the_deletion_of_a_spread_namespace_fails_the_operations_of_all_shards(shared):
+    groups, spare = shared
+    groups.command("namespace", "create", "mail", "--groups", "2,1,3")
+    players = [NexusPlayer(spare.channel, f"mail-{number}", "mail") for number in range(6)]
+    for p in players:
+        endpoint = p.create_endpoint()
+        start_async(p)
+        p.call("DeleteNexusEndpoint", id=endpoint.id, version=1)
+    groups.command("namespace", "delete", "mail", "--yes")
+    assert [p.kinds() for p in players] == [["scheduled", "started", "failed"]] * 6
+    assert "mail" not in listed(players[0])
+
+
 def test_requests_and_results_follow_their_namespaces_through_splits(processes):
     groups = Groups(processes)
     p = connect(groups.entry, "moved")

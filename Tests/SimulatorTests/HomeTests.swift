@@ -37,7 +37,10 @@ final class HomeTests: ClusterOfShards {
         let machine = try leader(of: group)
         machine.end()
         try body()
-        _ = machine.start(peers: [machines[0].address], untilItLeads: false)
+        let next = TestMachine(disk: machine.disk, network: network, host: machine.loop.host)
+        next.seed = world.now
+        machines = machines.map { $0 === machine ? next : $0 }
+        _ = try XCTUnwrap(next.start(untilItLeads: false)).get()
         waitUntilServing(group)
     }
 
@@ -77,9 +80,7 @@ final class HomeTests: ClusterOfShards {
         try whileDown(upper) {
             assertFails(registration("other", "1,\(upper)"), with: "nothing is registered")
             assertFails(Temporal.DeleteNamespaceRequest(namespace: namespace), with: "marked for deletion")
-            let first = try leader()
-            first.end()
-            _ = first.start(peers: machines.map(\.address), untilItLeads: false)
+            try whileDown(.firstWorkflows) {}
         }
         waitUntil("no group has the namespace") { isGone }
     }
@@ -165,10 +166,8 @@ final class HomeTests: ClusterOfShards {
         try setCurrent("2")
         XCTAssertEqual(try status(of: "1"), .draining)
         let owner = try halve(other)
-        // The leaders forget the worker.
-        for _ in 0..<31 { letTimePass(.seconds(10)) }
         XCTAssertEqual(try status(of: "1"), .draining)
-        let deletion = Temporal.DeleteWorkerDeploymentVersionRequest(
+        var deletion = Temporal.DeleteWorkerDeploymentVersionRequest(
             namespace: namespace, deploymentVersion: version("1"))
         assertFails(deletion, with: "it is draining")
         try whileDown(owner) {
@@ -178,10 +177,11 @@ final class HomeTests: ClusterOfShards {
         try call(
             Temporal.TerminateWorkflowExecutionRequest(namespace: namespace, workflowExecution: .init(workflowID: id)))
         XCTAssertEqual(try status(of: "1"), .drained)
-        assertFails(deletion, with: "too new to know")
-        for _ in 0..<8 { letTimePass(.seconds(10)) }
+        assertFails(deletion, with: "active pollers")
+        try setCurrent("1")
+        deletion.deploymentVersion = version("2")
         try call(deletion)
-        XCTAssertEqual(try shard(of: owner).deployments?["app"]?.versions.map(\.buildID), ["2"])
+        XCTAssertEqual(try shard(of: owner).deployments?["app"]?.versions.map(\.buildID), ["1"])
     }
 
     func test_aChildOnItsWayKeepsTheVersionOfItsEndedParent() throws {

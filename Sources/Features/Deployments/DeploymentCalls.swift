@@ -224,18 +224,15 @@ struct DeploymentCalls {
         guard let named = call.version(asked.deploymentVersion, or: asked.version) else { return }
         survey(named.deployment, in: asked.namespaceName, for: call) { record, survey in
             // The entry refuses an active version, with a better reason.
-            if let record, !record.isActive(named.build), let place = record.place(of: named.build),
-                workflows.mayHaveWorkers(record.versions[place], of: record) || survey.polled.contains(named)
-            {
-                return call.fail(
-                    .failedPrecondition,
-                    "version '\(named.label)' cannot be deleted since it has active pollers, or the leader is too new to know: "
-                        + "stop its workers, and try again after 5 minutes")
-            }
-            if let record, !record.isActive(named.build), record.place(of: named.build) != nil,
-                let refusal = survey.refusal(toDelete: named, skipsDrainage: asked.skipDrainage)
-            {
-                return refusal.code == .unavailable ? call.failAsUnavailableEverywhere(refusal.message) : call.fail(refusal)
+            if let record, !record.isActive(named.build), let place = record.place(of: named.build) {
+                guard survey.allowsDeletion(of: named, skipsDrainage: asked.skipDrainage, for: call) else { return }
+                guard !workflows.mayHaveWorkers(record.versions[place], of: record), !survey.polled.contains(named)
+                else {
+                    return call.fail(
+                        .failedPrecondition,
+                        "version '\(named.label)' cannot be deleted since it has active pollers, or the leader is too new to know: "
+                            + "stop its workers, and try again after 5 minutes")
+                }
             }
             var request = asked
             request.deploymentVersion = named.message

@@ -4,7 +4,6 @@ import RaftoralCluster
 import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralRouter
-import RaftoralTransport
 import RaftoralWorkflows
 
 /// How the runs of all shards of a namespace use the versions of some worker deployments.
@@ -23,15 +22,19 @@ struct VersionSurvey {
         failure != nil || pinned.contains(version) || runCounts[VersionUse(version, isPinned: true)] != nil
     }
 
-    /// What other shards have against a deletion. The entry checks the runs of its own group.
-    func refusal(toDelete version: WorkerVersion, skipsDrainage: Bool) -> GRPCStatus? {
+    /// Fails the call if a shard may need the version. In a namespace that is not spread, the entry checks that.
+    func allowsDeletion(of version: WorkerVersion, skipsDrainage: Bool, for call: any ServiceCall) -> Bool {
         let refusal = "version '\(version.label)' cannot be deleted since"
-        if let failure { return GRPCStatus(.unavailable, "\(refusal) \(failure): try again when it is back") }
-        guard !skipsDrainage, pinned.contains(version) else { return nil }
-        return GRPCStatus(
+        if let failure {
+            call.failAsUnavailableEverywhere("\(refusal) \(failure): try again when it is back")
+            return false
+        }
+        guard !skipsDrainage, pinned.contains(version) else { return true }
+        call.fail(
             .failedPrecondition,
             "\(refusal) it is draining: open workflows are pinned to it, or have tasks that it executes. Wait for them, or move them"
         )
+        return false
     }
 
     fileprivate init(of namespace: Namespace) { runCounts = namespace.deployments?.runCounts ?? [:] }

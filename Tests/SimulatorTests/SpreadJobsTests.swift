@@ -119,7 +119,10 @@ final class SpreadJobsTests: ClusterOfShards {
         let machine = try XCTUnwrap(replicas(of: group).first)
         machine.end()
         try body()
-        _ = try XCTUnwrap(machine.start(peers: [machines[0].address], untilItLeads: false)).get()
+        let restarted = TestMachine(disk: machine.disk, network: network, host: machine.loop.host)
+        (restarted.registry, restarted.limits, restarted.isSpare) = (registry, limits, true)
+        machines = machines.map { $0 === machine ? restarted : $0 }
+        _ = try XCTUnwrap(restarted.start(peers: [machines[0].address], untilItLeads: false)).get()
     }
 
     private func startWorkflows(_ count: Int, in group: GroupID) throws -> [String] {

@@ -68,7 +68,8 @@ extension Schedules {
         let old = try find(moved.scheduleID, entry)
         var (schedule, progress) = (old, old.progress)
         guard progress.state.paused, moved.conflictToken == progress.conflictToken,
-            moved.running.map({ engine.isRunning($0) }) ?? true
+            // A later check finds out if a workflow of another shard has ended.
+            moved.running.map({ !entry.namespace.owns(id: $0.workflowID) || engine.isRunning($0) }) ?? true
         else { throw .precondition("schedule '\(old.id)' has changed, or its workflow has ended: read both again") }
         // Numbers from outside must not overflow later.
         func count(_ number: Int64) -> Int64 { min(max(number, 0), 1 << 40) }

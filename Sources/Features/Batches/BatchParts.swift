@@ -45,7 +45,8 @@ struct BatchParts {
         workflows.router?.surveyShards(of: name, keepsTime: true, timeout: .milliseconds(timeout)) { first in
             let start = first > 0 && job.part?.failure == "" && starts(first) ? whole : brief
             return SyncBatchPartRequest(
-                namespace: name, start: ExecutionCommand.startBatch(start).encoded(), principal: job.principal)
+                namespace: name, start: ExecutionCommand.startBatch(start).encoded(), principal: job.principal,
+                namespaceNumber: job.namespace)
         } completion: { answers in
             let survey = Survey(answers)
             guard survey.haveAllEnded else { return completion(survey) }
@@ -76,7 +77,9 @@ struct BatchParts {
     func addUp(_ job: BatchJob, in name: String, _ body: @escaping (BatchJob) -> Void) {
         guard job.awaitsParts else { return body(job) }
         workflows.router?.surveyShards(of: name, timeout: .milliseconds(Self.progressWaitMillisecondsMax)) { _ in
-            SyncBatchPartRequest(namespace: name, start: ExecutionCommand.startBatch(job.inquiry).encoded())
+            SyncBatchPartRequest(
+                namespace: name, start: ExecutionCommand.startBatch(job.inquiry).encoded(),
+                namespaceNumber: job.namespace)
         } completion: { answers in
             let present = workflows.engine[Batches.self]?.job(job.request.jobID, in: job.namespace)
             if let present, !present.awaitsParts { return body(present) }
@@ -101,6 +104,7 @@ struct BatchParts {
         }
         workflows.read(for: call) { engine in
             guard let namespace = engine.namespaces[name] else { return call.failAsMoved() }
+            guard namespace.number == request.namespaceNumber else { return call.respond(SyncBatchPartResponse()) }
             let known = engine[Batches.self]?.part(of: asked, in: namespace.number)
             let starts = known == nil && asked.request.operation != nil
             let stops = !part.failure.isEmpty && known?.part?.hasEnded != true

@@ -9,15 +9,18 @@ import RaftoralRaft
 
 public struct SyncBatchPartRequest: WireMessage {
     public var namespace: String
-    /// Raftoral.engine.StartBatch; without an operation it starts nothing.
+    /// ExecutionCommand with `start_batch`; without an operation it starts nothing.
     public var start: [UInt8]
     /// Who has started the job.
     public var principal: [UInt8]
+    /// Because another namespace may take the name.
+    public var namespaceNumber: UInt32
 
-    public init(namespace: String = "", start: [UInt8] = [], principal: [UInt8] = []) {
+    public init(namespace: String = "", start: [UInt8] = [], principal: [UInt8] = [], namespaceNumber: UInt32 = 0) {
         self.namespace = namespace
         self.start = start
         self.principal = principal
+        self.namespaceNumber = namespaceNumber
     }
 }
 
@@ -38,11 +41,13 @@ extension SyncBatchPartRequest: ProtobufMessage {
         self.init(
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.SyncBatchPartRequest.namespace"),
             start: FieldReader.bytes(raw.pointee.start),
-            principal: FieldReader.bytes(raw.pointee.principal))
+            principal: FieldReader.bytes(raw.pointee.principal),
+            namespaceNumber: raw.pointee.namespace_number)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.namespaceNumber != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.namespaceNumber)) }
         if !self.principal.isEmpty { writer.bytes(3, self.principal) }
         if !self.start.isEmpty { writer.bytes(2, self.start) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -154,7 +159,7 @@ public struct ExamineRelativeResponse: WireMessage {
     public var mayHaveReacted: Bool
     /// Of a child, unless it needs no repair.
     public var plan: Optional<RepairPlan>
-    /// Raftoral.engine.Reset.
+    /// ExecutionCommand with `reset`.
     public var resets: [[UInt8]]
     public var isTooLarge: Bool
     /// Of the runs that were examined.
@@ -208,7 +213,7 @@ extension ExamineRelativeResponse: ProtobufMessage {
 
 public struct ResetRelativeRequest: WireMessage {
     public var namespace: String
-    /// Raftoral.engine.Reset.
+    /// ExecutionCommand with `reset`.
     public var command: [UInt8]
     public var principal: [UInt8]
 

@@ -34,17 +34,21 @@ struct  Raftoral__SyncBatchPartRequest
   ProtobufCMessage base;
   char *namespace_;
   /*
-   * raftoral.engine.StartBatch; without an operation it starts nothing
+   * ExecutionCommand with `start_batch`; without an operation it starts nothing
    */
   ProtobufCBinaryData start;
   /*
    * who has started the job
    */
   ProtobufCBinaryData principal;
+  /*
+   * because another namespace may take the name
+   */
+  uint32_t namespace_number;
 };
 #define RAFTORAL__SYNC_BATCH_PART_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__sync_batch_part_request__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL} }
+    , (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, 0 }
 
 
 struct  Raftoral__SyncBatchPartResponse
@@ -99,7 +103,7 @@ struct  Raftoral__ExamineRelativeResponse
    */
   Raftoral__RepairPlan *plan;
   /*
-   * raftoral.engine.Reset
+   * ExecutionCommand with `reset`
    */
   size_t n_resets;
   ProtobufCBinaryData *resets;
@@ -123,7 +127,7 @@ struct  Raftoral__ResetRelativeRequest
   ProtobufCMessage base;
   char *namespace_;
   /*
-   * raftoral.engine.Reset
+   * ExecutionCommand with `reset`
    */
   ProtobufCBinaryData command;
   ProtobufCBinaryData principal;

@@ -48,6 +48,10 @@ final class GroupChecker {
         owned.filter { $0.value.values.contains { $0.name == name && $0.range.contains(hash) } }.keys.max()
     }
 
+    func range(of name: String, hash: UInt64) -> HashRange? {
+        owned.values.flatMap(\.values).first { $0.name == name && $0.range.contains(hash) }?.range
+    }
+
     func owners(of name: String) -> [GroupID] {
         owned.filter { $0.value.values.contains { $0.name == name } }.keys.sorted()
     }

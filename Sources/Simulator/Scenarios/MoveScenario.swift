@@ -24,7 +24,7 @@ final class MoveScenario {
     static let namespacePrefix = "\(ScenarioKind.move)-"
 
     private var source: String {
-        script.client.simulation.groups?.profile.spreadPerMille ?? 0 > 0 ? name + "-source" : defaultNamespace
+        script.client.maySpread ? name + "-source" : defaultNamespace
     }
 
     private init(_ script: Script) { (self.script, name) = (script, script.name) }

@@ -80,8 +80,11 @@ enum OverlapScenario {
         }
         script.call(trigger(1))
         waitForActions(started: 1)
-        replaceByCopy(schedule, script)
-        script.run { describe.scheduleID += "-copy" }
+        // A spread namespace takes no import.
+        if !script.client.maySpread {
+            replaceByCopy(schedule, script)
+            script.run { describe.scheduleID += "-copy" }
+        }
         script.call(trigger(2))
         let isBuffered = policy == .bufferOne || policy == .bufferAll
         waitForActions(started: startedCount, skipped: policy == .skip ? 1 : 0, waiting: isBuffered ? 1 : 0)

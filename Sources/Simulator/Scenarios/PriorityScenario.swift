@@ -47,9 +47,10 @@ final class PriorityScenario: Scenario {
         }
     }
 
-    /// A task whose answer is lost comes again later.
+    /// A task whose answer is lost comes again later. The order is exact only within a shard.
     private func check() {
-        if client.isCalm, order.first != ids.last || !order.prefix(3).contains(ids[4]) {
+        func neighbors(of id: String) -> [String] { order.filter { client.shard(of: $0) == client.shard(of: id) } }
+        if client.isCalm, neighbors(of: ids[5]).first != ids[5] || !neighbors(of: ids[4]).prefix(3).contains(ids[4]) {
             client.fail("urgent tasks leave first, and keys take turns", "the order was \(order)")
         }
         client.finish()

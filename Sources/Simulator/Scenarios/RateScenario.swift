@@ -56,9 +56,10 @@ final class RateScenario: Scenario {
         awaitBacklog(Self.liveCount) { [unowned self] in beginPolls() }
     }
 
-    /// The tasks of the ended run would take 8 s.
+    /// The tasks of the ended run would take 8 s. A shard has only its share of the rate.
     private func beginPolls() {
-        client.expect(Self.rule, "\(Self.liveCount) activities", calmSeconds: 6)
+        client.expect(
+            Self.rule, "\(Self.liveCount) activities", calmSeconds: UInt64(6 / client.shard(of: client.name).fraction))
         poll(takenCount: 0, since: client.now)
     }
 

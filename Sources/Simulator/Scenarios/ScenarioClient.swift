@@ -161,6 +161,14 @@ final class ScenarioClient {
     /// The data with which a new namespace goes to any group, or to several.
     var placement: [String: String] { simulation.groups.map { [namespaceGroupKey: $0.anyPlacement()] } ?? [:] }
 
+    var maySpread: Bool { simulation.groups?.profile.spreadPerMille ?? 0 > 0 }
+
+    /// The range of the shard of `default` that has this workflow. It is whole while that shard is frozen.
+    func shard(of id: String) -> HashRange {
+        simulation.checker.groups.range(of: defaultNamespace, hash: StableHash.workflow(id, in: defaultNamespace))
+            ?? .whole
+    }
+
     /// Some rules of order and time hold only within a shard.
     func isSpread(_ namespace: String = defaultNamespace) -> Bool {
         simulation.checker.groups.spread.contains(namespace)

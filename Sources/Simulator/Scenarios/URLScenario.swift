@@ -67,12 +67,13 @@ final class URLScenario: Scenario {
         return OutsideResponse(status: 200, fields: [("content-type", "application/json")], body: result)
     }
 
-    private func resend() {
+    private func resend(from token: String = "") {
         isFixed = true
         client.call(
-            DiagnosisServicePath.resendCallbacks, ResendCallbacksRequest(origin: "http://\(host)"),
+            DiagnosisServicePath.resendCallbacks, ResendCallbacksRequest(origin: "http://\(host)", pageToken: token),
             ResendCallbacksResponse.self
-        ) { [unowned self] _ in
+        ) { [unowned self] result in
+            if let next = (try? result.get())?.nextPageToken, !next.isEmpty { return resend(from: next) }
             client.after(100) { [unowned self] in awaitCallback() }
         }
     }

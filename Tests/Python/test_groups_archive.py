@@ -45,12 +45,15 @@ def archived_time(processes):
     return wait_for("all groups have archived the present", passed)
 
 
-def three_groups(processes, *flags):
-    """Each of `NAMESPACES` has a group of its own, and the workflow `first`."""
+def three_groups(processes, *flags, halves=False):
+    """Each of `NAMESPACES` has a group of its own, and the workflow `first`. With `halves`, the first two share their groups."""
     groups = Groups(processes, 1, *ARCHIVE, *flags)
     groups.command("namespace", "create", "shop")
     start(groups.entry, "first", ["default", "shop"])
-    groups.split(1, "shop")
+    if halves:
+        groups.halve(1, "default", "shop")
+    else:
+        groups.split(1, "shop")
     groups.add("mail")
     start(groups.entry, "first", ["mail"])
     return groups
@@ -93,7 +96,7 @@ def test_all_groups_are_extracted_at_one_time(processes, bucket):  # noqa: F811
 
 def test_a_planned_switch_and_the_way_back_lose_nothing(processes):
     bound = ("--archive-lag-max", "8s")
-    groups = three_groups(processes, *bound)
+    groups = three_groups(processes, *bound, halves=True)
     standbys = standbys_of(processes, groups)
     alone = ("--members", standbys[0].address, "--from", groups.entry.address)
     assert "No standby follows group" in refusal(processes, "standby", "promote", *ARCHIVE, *alone)

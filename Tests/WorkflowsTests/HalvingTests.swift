@@ -59,6 +59,7 @@ final class HalvingTests: XCTestCase {
 
     private func poll(_ workflows: Workflows, _ group: TestGroup) throws -> Temporal.PollWorkflowTaskQueueResponse {
         let (call, key) = (TestCall(), TaskQueueKey(0, name: "q", kind: .workflow))
+        if group.engine.namespaces.standard.isSpread { call.visit = PollVisit(lobby: 1, stayMilliseconds: 1_000) }
         workflows.dispatcher.poll(Poller(call: call, key: key, identity: "worker", workerKey: "", isSticky: false))
         group.commit()
         return try .init(decoding: XCTUnwrap(call.answers.first).get())

@@ -303,6 +303,7 @@ final class TestCall: ServiceCall {
     let trace: TraceContext? = nil
     let callID: String
     let copy: UInt32
+    var visit: PollVisit?
 
     init(id: String = "", copy: UInt32 = 0) { (callID, self.copy) = (id, copy) }
 

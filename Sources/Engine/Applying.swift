@@ -48,7 +48,7 @@ extension ExecutionMachine {
             }
             if case .start(let start) = command, rules.recordsCallers { change.principal = start.principal }
             let run = enter(Target(command))
-            if run == nil, isFrozen(Target(command)) || scope.isSpread && isInOtherShard(Target(command)) {
+            if run == nil, isFrozen(Target(command)) || scope.isSpread && strays.isInOtherShard(Target(command)) {
                 throw .moved
             }
             if run?.isHeld == true || scope.isClosed, let reason = obstacle(to: Target(command)) {
@@ -174,7 +174,7 @@ extension ExecutionMachine {
         -> ExecutionResult
     {
         guard rules.admits(commandOfLevel: command.requiredLevel) else { throw .outdated }
-        if scope.isSpread, isForOtherShard(command) { throw .moved }
+        if scope.isSpread, strays.isForOtherShard(command) { throw .moved }
         return try command.apply(in: self, &change)
     }
 

@@ -27,7 +27,7 @@ extension EngineMachine {
     }
 
     package func replaceLostShards(_ shards: [NamespacePlace], of group: GroupID, at index: LogIndex) {
-        engine.replaceLostShards(shards.map(\.bareRecord), of: group, at: index)
+        LostShards.replace(shards.map(\.bareRecord), of: group, at: index, in: engine)
     }
 
     package func payload(for entry: SplitEntry) -> [UInt8] {

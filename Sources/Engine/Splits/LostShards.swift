@@ -2,26 +2,30 @@ import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralModel
 
-extension ExecutionMachine {
+package enum LostShards {
     /// Gives a state that is being recovered an empty shard for each one whose creation it has lost. Nobody could create these
     /// again, because their namespaces continue in other groups. The splits that it has missed follow as entries.
     /// - Parameter owner: the group that continues from this state.
-    package func replaceLostShards(_ records: [NamespaceRecord], of owner: GroupID, at index: LogIndex) {
-        var change = makeChange(ApplyContext(group: owner, index: index, timeMilliseconds: newestMilliseconds))
+    package static func replace(
+        _ records: [NamespaceRecord], of owner: GroupID, at index: LogIndex, in engine: ExecutionMachine
+    ) {
+        let namespaces = engine.namespaces
+        var change = engine.makeChange(
+            ApplyContext(group: owner, index: index, timeMilliseconds: engine.newestMilliseconds))
         for record in records.ordered(by: { $0.number < $1.number }) {
             if record.number == 0 {
                 // An empty state has the whole of `default`.
-                guard split == nil, namespaces.standard.isOwned, !record.hashRange.isWhole else { continue }
-                strays.narrow(namespaces.standard, to: record.hashRange, &change)
+                guard engine.split == nil, namespaces.standard.isOwned, !record.hashRange.isWhole else { continue }
+                engine.strays.narrow(namespaces.standard, to: record.hashRange, &change)
             } else {
                 guard record.number > namespaces.highestNumber else { continue }
                 // The lost entries have deleted an earlier namespace of this name.
-                if let older = namespaces[record.name] { drop([older], &change) }
+                if let older = namespaces[record.name] { engine.drop([older], &change) }
                 if let older = namespaces.stubs[record.name] { namespaces.stubs.remove(older.number) }
                 namespaces.adopt(record.stub(in: owner), in: owner)
             }
             guard let shard = namespaces[number: record.number] else { continue }
-            doubtSettings(of: shard, change)
+            engine.doubtSettings(of: shard, change)
             if owner == .firstWorkflows { namespaces.stubs.put(record.stub(in: owner)) }
         }
     }

@@ -35,9 +35,27 @@ package struct DroppedRows: Sendable {
     package var recentEnds: [Namespace.Number] = []
 }
 
-/// Narrows the range of a shard, and takes the runs outside it out of the replicated sums.
+/// Narrows the range of a shard, refuses the runs outside it, and takes them out of the replicated sums.
 struct Strays {
     let engine: ExecutionMachine
+
+    /// Whether the command names a run of another shard. An index or a run id alone cannot tell, and finds no stray.
+    func isForOtherShard(_ command: ExecutionCommand) -> Bool {
+        switch command {
+        // A schedule stays at home, wherever its runs are.
+        case .advanceSchedule, .importSchedule: false
+        default: isInOtherShard(command.runTarget)
+        }
+    }
+
+    func isInOtherShard(_ target: Target) -> Bool {
+        guard !engine.injectedBugs.findsStrays else { return false }
+        return switch target {
+        case .workflow(let id, _), .standalone(_, let id, _): !id.isEmpty && !engine.scope.owns(id: id)
+        case .task(_, let hash): hash != 0 && !engine.scope.owns(hash)
+        case .none, .own, .caller: false
+        }
+    }
 
     func narrow(_ namespace: Namespace, to range: HashRange, _ change: inout Change) {
         let former = namespace.range
@@ -92,23 +110,5 @@ extension ExecutionMachine {
 
     package func mayHaveMoved(_ number: Namespace.Number, hash: @autoclosure () -> UInt64) -> Bool {
         split != nil && namespaces[number: number]?.owns(hash()) != true
-    }
-
-    /// Whether the command names a run of another shard. An index or a run id alone cannot tell, and finds no stray.
-    func isForOtherShard(_ command: ExecutionCommand) -> Bool {
-        switch command {
-        // A schedule stays at home, wherever its runs are.
-        case .advanceSchedule, .importSchedule: false
-        default: isInOtherShard(command.runTarget)
-        }
-    }
-
-    func isInOtherShard(_ target: Target) -> Bool {
-        guard !injectedBugs.findsStrays else { return false }
-        return switch target {
-        case .workflow(let id, _), .standalone(_, let id, _): !id.isEmpty && !scope.owns(id: id)
-        case .task(_, let hash): hash != 0 && !scope.owns(hash)
-        case .none, .own, .caller: false
-        }
     }
 }

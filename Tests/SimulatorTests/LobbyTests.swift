@@ -127,6 +127,19 @@ final class LobbyTests: ClusterOfShards {
         XCTAssertEqual(order, ["first", "usual", "usual", "usual", "last"])
     }
 
+    func testTheFirstPollWaitsForAShardThatReadsItsBacklog() throws {
+        let groups = try spread()
+        let (slow, urgent) = (try leader(of: groups[1]), try id("urgent", ownedBy: groups[1]))
+        slow.node?.workflows.dispatcher.knowsAllQueues = false
+        try startActivity(id("usual", ownedBy: groups[0]))
+        try startActivity(urgent, priority: 1)
+        slow.stallsStateStores = true
+        let worker = open(activityPoll())
+        XCTAssertEqual(worker.answers.count, 0)
+        slow.stallsStateStores = false
+        expect(within: 200) { worker.answers.map(\.activityID) == [urgent] }
+    }
+
     func testANewLobbyDoesNotPreferItsOwnShard() throws {
         let groups = try spread()
         for group in groups { for number in 0..<12 { try startActivity(id("\(group)-\(number)", ownedBy: group)) } }
@@ -282,6 +295,7 @@ final class LobbyTests: ClusterOfShards {
         let (late, lost) = (try id("late", ownedBy: groups[1]), try leader(of: groups[1]))
         for machine in machines { network.block(lost.loop.host, machine.loop.host) }
         let worker = open(activityPoll(), repeats: true)
+        letTimePass(.milliseconds(Lobby.openingMillisecondsMax))
         for number in 1...4 {
             try startActivity(id("job\(number)", ownedBy: groups[0]))
             expect(within: 100) { worker.answers.count == number }

@@ -17,7 +17,7 @@ final class Lobby {
     /// A worker's node renews its watch at each shard after this time.
     static let watchMillisecondsMax: UInt64 = 30_000
     /// How long the first poll of a worker waits for the answers of all shards, so that the nearest one has no advantage.
-    static let openingMillisecondsMax: UInt64 = 100
+    static let openingMillisecondsMax: UInt64 = 500
     /// The pause before the next watch at a shard that has failed.
     private static let retryMilliseconds: UInt64 = 500
 
@@ -137,7 +137,7 @@ final class Lobby {
     /// Sends the polls and watches that the state calls for.
     private func advance() {
         let now = now
-        if now < opensAt, shards.contains(where: { $0.last == 0 }) {
+        if now < opensAt, shards.contains(where: { $0.last == 0 && $0.retryAt == nil }) {
             wake(at: opensAt)
         } else {
             while !waiting.isEmpty, let shard = chooseShard(), let poll = takePoll() {

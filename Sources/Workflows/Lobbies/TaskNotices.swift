@@ -35,9 +35,19 @@ final class TaskNotices {
         poller.call.onCancel = { [weak self] in self?.cancel(watch, in: queue) }
         dispatcher.match(queue)
         guard watches.contains(watch) else { return }
-        guard visit.lastHash == queue.range.last else { return answer(watch, in: queue) }
+        guard visit.lastHash == queue.range.last else {
+            return answer(watch, afterReading: queue, until: now + .milliseconds(Lobby.openingMillisecondsMax))
+        }
         let stay = Nanoseconds.milliseconds(min(visit.stayMilliseconds, Lobby.watchMillisecondsMax))
         watch.timer = dispatcher.node.clock.schedule(after: stay) { [weak self] in self?.answer(watch, in: queue) }
+    }
+
+    /// A new lobby compares the first answers of all shards, so this one has to cover the tasks that only the store has.
+    private func answer(_ watch: Watch, afterReading queue: TaskQueue, until deadline: Nanoseconds) {
+        guard queue.arrivals != nil, dispatcher.now < deadline else { return answer(watch, in: queue) }
+        watch.timer = dispatcher.node.clock.schedule(after: .milliseconds(2)) { [weak self] in
+            self?.answer(watch, afterReading: queue, until: deadline)
+        }
     }
 
     private func cancel(_ watch: Watch, in queue: TaskQueue) {

@@ -38,6 +38,13 @@ final class ShardMessageTests: ClusterOfShards {
         try history(of: id).count { $0.eventType == type }
     }
 
+    private func restart(_ ended: TestMachine) throws {
+        let machine = TestMachine(disk: ended.disk, network: network, host: ended.loop.host)
+        machine.seed = world.now
+        machines = machines.map { $0 === ended ? machine : $0 }
+        _ = try XCTUnwrap(machine.start(peers: [machines[0].address], untilItLeads: false)).get()
+    }
+
     private func appliedIndex(of group: GroupID) throws -> LogIndex {
         try XCTUnwrap(leader(of: group).node).workflows.group.appliedIndex
     }
@@ -61,7 +68,7 @@ final class ShardMessageTests: ClusterOfShards {
 
         // Only the store tells the next leader of the ended sender.
         source.end()
-        for machine in [source, lost] { _ = machine.start(untilItLeads: false) }
+        for machine in [source, lost] { try restart(machine) }
         letTimePass(.seconds(10))
         let names = try history(of: far).compactMap { event -> String? in
             guard case .workflowExecutionSignaledEventAttributes(let signal)? = event.attributes else { return nil }
@@ -87,11 +94,12 @@ final class ShardMessageTests: ClusterOfShards {
         source.end()
         letTimePass(.seconds(15))
         target.shutDown()
-        _ = target.start(untilItLeads: false)
+        target.end()
+        try restart(target)
         letTimePass(.seconds(3))
         let new = try halve(groups[2])
         XCTAssertEqual(try engine(of: new).answers.all.count, 1)
-        _ = source.start(untilItLeads: false)
+        try restart(source)
         letTimePass(.seconds(20))
         XCTAssertEqual(try count(.externalWorkflowExecutionSignaled, in: sender), 1)
         XCTAssertEqual(try count(.workflowExecutionSignaled, in: receiver), 1)

@@ -2,7 +2,7 @@ import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
-/// Whom a message is for.
+/// The address of a message.
 enum MessageReceiver {
     case workflow(String)
     /// The shard itself that has the hash. That of the home is 0.

@@ -86,7 +86,7 @@ struct MessageCalls {
             } completion: { absent in
                 let engine = workflows.engine
                 guard let namespace = engine.namespaces[number: number] else { return call.failAsMoved() }
-                let open = Set(engine.messageSources.flatMap { $0.openMessages(in: namespace) }.map(\.key.id))
+                let open = Set(workflows.messageSources.flatMap { $0.openMessages(in: namespace) }.map(\.key.id))
                 let confirmed = absent.filter { namespace.owns($0.senderHash) && !open.contains($0.id) }
                 call.respond(
                     ConfirmAnswersResponse(

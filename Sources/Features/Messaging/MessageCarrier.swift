@@ -47,7 +47,7 @@ final class MessageCarrier: EffectJob {
         guard group.isLeader, group.node.phase != .stopped, router?.isAmongGroups == true else { return stop() }
         if term != group.term {
             stop()
-            (term, sources) = (group.term, workflows.engine.messageSources)
+            (term, sources) = (group.term, workflows.messageSources)
             for namespace in workflows.engine.namespaces.all where namespace.isSpread { _ = lines(of: namespace) }
         }
         for number in sources.flatMap({ $0.sendingNamespaces }) {

@@ -131,7 +131,8 @@ final class MessageLine {
     private func messages(of run: LogIndex, in engine: ExecutionMachine) -> [RemoteMessage] {
         let all =
             run == Self.features
-            ? engine.messageSources.flatMap { $0.openMessages(in: namespace) } : engine.run(run)?.outbox.sendable ?? []
+            ? (workflows?.messageSources ?? []).flatMap { $0.openMessages(in: namespace) }
+            : engine.run(run)?.outbox.sendable ?? []
         let own = all.filter { range.contains($0.key.receiverHash) }
         guard let id = resumptions[run], let place = own.firstIndex(where: { $0.key.id == id }) else { return own }
         return Array(own[place...] + own[..<place])

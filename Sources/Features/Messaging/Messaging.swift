@@ -49,8 +49,8 @@ package final class Messaging: Feature {
     }
 }
 
-extension ExecutionMachine {
-    var messageSources: [any MessageSource] { components.compactMap { $0 as? any MessageSource } }
+extension Workflows {
+    var messageSources: [any MessageSource] { engine.components.compactMap { $0 as? any MessageSource } }
 }
 
 extension Router {

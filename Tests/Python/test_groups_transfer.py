@@ -36,3 +36,44 @@ def test_cold_storage_has_the_runs_from_before_and_after_a_move(processes):
     wait_until_exported(players[0])
     assert all(player.history().archived for player in players)
     assert sorted(line["workflowId"] for line in lines(cold)) == [player.name for player in players]
+
+
+def test_cold_storage_has_each_run_of_a_halved_namespace_once(processes):
+    cold = processes.directory / "cold"
+    groups = Groups(processes, 1, "--min-retention", "1s", "--cold-storage", cold)
+    players = [Player(groups.entry.channel, f"w{number}") for number in range(10)]
+    for player in players:
+        player.run(FINISH)
+    groups.halve(1, "default")
+    groups.command(*EXPORT)
+    wait_until_exported(players[0])
+    assert all(player.history().archived for player in players)
+    assert sorted(line["workflowId"] for line in lines(cold)) == [player.name for player in players]
+
+
+def test_all_shards_are_exported_and_none_takes_an_import(processes):
+    groups = Groups(processes)
+    for number in range(10):
+        Player(groups.entry.channel, f"w{number}").start()
+
+    def held(namespace="default"):
+        return Player(groups.entry.channel, "", namespace).call("CountWorkflowExecutions", query="WaitReason = 'Held'").count
+
+    groups.command("export", "--move", "--out", "moved")
+    groups.halve(1, "default")
+    assert held() == 10
+    groups.command("export", "--undo", "--yes")
+    assert held() == 0
+    for words in (("export", "--move", "--out", "refused"), ("import", "--from", "moved", "--yes")):
+        code, _, err = processes.run(*words, "--address", groups.entry.address)
+        assert code != 0 and "is spread over several groups" in " ".join(err.split()), err
+
+    groups.command("export", "--out", "files")
+    groups.command("backup", "--out", "backup")
+    groups.command("import", "--from", "files", "--namespace", "copy", "--yes")
+    groups.command("namespace", "create", "restored")
+    groups.command("import", "--from", "backup", "--from-namespace", "default", "--namespace", "restored", "--yes")
+    assert (held("copy"), held("restored")) == (10, 10)
+    groups.halve(1, "copy")
+    groups.command("import", "--namespace", "copy", "--held", "release", "--yes")
+    assert held("copy") == 0

@@ -278,7 +278,7 @@ def test_reflection_describes_every_service(node):
     database = ProtoReflectionDescriptorDatabase(node.channel)
     services = set(database.get_services())
     assert services == {
-        "raftoral.RaftService", "raftoral.WorkflowService", "raftoral.VariableService", "raftoral.ClusterService",
+        "raftoral.RaftService", "raftoral.WorkflowService", "raftoral.VariableService", "raftoral.ClusterService", "raftoral.ShardListService",
         "raftoral.ShardJobService",
         "raftoral.DiagnosisService", "raftoral.SignInService", "raftoral.ImportService", "raftoral.ExportService",
         "raftoral.RepairService", "raftoral.GroupService",

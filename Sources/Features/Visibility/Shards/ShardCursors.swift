@@ -4,6 +4,8 @@ import RaftoralMessages
 // Both halves of a shard continue its log, and keep the indexes of its runs. So a position stays valid for both, and a page token
 // survives any split.
 extension ShardCursors {
+    /// A page token of a spread namespace. Each shard takes up to 128 bytes of it.
+    static let tokenByteCountMax = 16 << 10
     private static let tokenPrefix = Array("shards-".utf8)
 
     init(position: [UInt8]) { self.init(cursors: [ShardCursor(position: position)]) }
@@ -11,6 +13,7 @@ extension ShardCursors {
     /// Returns nil for a malformed token.
     /// - Parameter whole: gives the position for a token from the time when the namespace was not spread.
     init?(token: [UInt8], whole: ([UInt8]) -> [UInt8]? = { $0 }) {
+        guard token.count <= Self.tokenByteCountMax else { return nil }
         guard token.starts(with: Self.tokenPrefix) else {
             guard let position = token.isEmpty ? [] : whole(token) else { return nil }
             self.init(position: position)

@@ -8,6 +8,7 @@ import RaftoralTransport
 import XCTest
 
 @testable import RaftoralEngine
+@testable import RaftoralFeatures
 @_spi(Simulation) @testable import RaftoralNode
 
 final class ShardListTests: ClusterOfShards {
@@ -84,6 +85,15 @@ final class ShardListTests: ClusterOfShards {
         XCTAssertEqual(try call(SearchWorkflowsRequest(namespace: namespace, text: "ATE")).workflowIDs.count, 6)
         for token in [Array("shards-".utf8), Array("shards-0a021001".utf8), [1, 2, 3], ofHalves[0].token.dropLast(2)] {
             XCTAssertEqual(code { try page(4, token) }, .invalidArgument)
+        }
+    }
+
+    func testATokenHasRoomForAllShardsAndNoMore() {
+        for (count, isValid) in [(HashRange.shardCountMax, true), (4 * HashRange.shardCountMax, false)] {
+            let cursors = HashRange.parts(count).map {
+                ShardCursor(firstHash: $0.first, position: .init(repeating: 1, count: 44))
+            }
+            XCTAssertEqual(ShardCursors(token: ShardCursors(cursors: cursors).token) != nil, isValid)
         }
     }
 

@@ -83,7 +83,9 @@ final class ShardListTests: ClusterOfShards {
         XCTAssertEqual(
             try call(Temporal.ListClosedWorkflowExecutionsRequest(namespace: namespace)).executions.count, 14)
         XCTAssertEqual(try call(SearchWorkflowsRequest(namespace: namespace, text: "ATE")).workflowIDs.count, 6)
-        for token in [Array("shards-".utf8), Array("shards-0a021001".utf8), [1, 2, 3], ofHalves[0].token.dropLast(2)] {
+        for token in [
+            Array("shards-".utf8), Array("shards-0a021001".utf8), [1, 2, 3], Array(ofHalves[0].token.dropLast(2)),
+        ] {
             XCTAssertEqual(code { try page(4, token) }, .invalidArgument)
         }
     }
@@ -202,7 +204,7 @@ final class ShardListTests: ClusterOfShards {
         (home.record.hashRange, home.record.hasStrays) = (ranges[0], true)
         func ask<Request: MethodRequest>(_ request: Request) throws -> Request.Answer {
             var answer: Result<Request.Answer, GRPCStatus>?
-            machine.node?.router.call(request, at: .namespace(namespace), timeout: nil) { answer = $0 }
+            machine.node?.workflows.router.call(request, at: .namespace(namespace), timeout: nil) { answer = $0 }
             machine.pass { answer != nil }
             return try XCTUnwrap(answer).get()
         }

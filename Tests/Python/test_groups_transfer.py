@@ -56,24 +56,24 @@ def test_all_shards_are_exported_and_none_takes_an_import(processes):
     for number in range(10):
         Player(groups.entry.channel, f"w{number}").start()
 
-    def held(namespace="default"):
-        return Player(groups.entry.channel, "", namespace).call("CountWorkflowExecutions", query="WaitReason = 'Held'").count
+    def held(cluster):
+        return Player(cluster.entry.channel, "").call("CountWorkflowExecutions", query="WaitReason = 'Held'").count
 
     groups.command("export", "--move", "--out", "moved")
     groups.halve(1, "default")
-    assert held() == 10
+    assert held(groups) == 10
     groups.command("export", "--undo", "--yes")
-    assert held() == 0
+    assert held(groups) == 0
     for words in (("export", "--move", "--out", "refused"), ("import", "--from", "moved", "--yes")):
         code, _, err = processes.run(*words, "--address", groups.entry.address)
         assert code != 0 and "is spread over several groups" in " ".join(err.split()), err
 
     groups.command("export", "--out", "files")
     groups.command("backup", "--out", "backup")
-    groups.command("import", "--from", "files", "--namespace", "copy", "--yes")
-    groups.command("namespace", "create", "restored")
-    groups.command("import", "--from", "backup", "--from-namespace", "default", "--namespace", "restored", "--yes")
-    assert (held("copy"), held("restored")) == (10, 10)
-    groups.halve(1, "copy")
-    groups.command("import", "--namespace", "copy", "--held", "release", "--yes")
-    assert held("copy") == 0
+    for source in ("files", "backup"):
+        other = Groups(processes)
+        other.command("import", "--from", source, "--yes")
+        assert held(other) == 10
+    other.halve(1, "default")
+    other.command("import", "--held", "release", "--yes")
+    assert held(other) == 0

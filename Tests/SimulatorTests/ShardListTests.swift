@@ -204,7 +204,7 @@ final class ShardListTests: ClusterOfShards {
         (home.record.hashRange, home.record.hasStrays) = (ranges[0], true)
         func ask<Request: MethodRequest>(_ request: Request) throws -> Request.Answer {
             var answer: Result<Request.Answer, GRPCStatus>?
-            machine.node?.workflows.router.call(request, at: .namespace(namespace), timeout: nil) { answer = $0 }
+            machine.node?.workflows.router?.call(request, at: .namespace(namespace), timeout: nil) { answer = $0 }
             machine.pass { answer != nil }
             return try XCTUnwrap(answer).get()
         }

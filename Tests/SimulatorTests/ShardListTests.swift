@@ -118,7 +118,7 @@ final class ShardListTests: ClusterOfShards {
         }
         let ids = try groups.reversed().map { try id("stuck", ownedBy: $0) }
         let runs = try startInTurn(ids)
-        letTimePass(.seconds(75))
+        for _ in 0..<2 { letTimePass(.seconds(36)) }
         let found = try overview()
         XCTAssertEqual(found.verdict, "3 workflows are stuck. 6 runs have failed recently.")
         XCTAssertEqual(found.problems.map(\.workflowID), [ids[0], ""])
@@ -162,7 +162,7 @@ final class ShardListTests: ClusterOfShards {
                 ])
             try complete(pollTask(queue: types[place]))
         }
-        letTimePass(.seconds(65))
+        for _ in 0..<2 { letTimePass(.seconds(36)) }
         let found = try overview()
         XCTAssertEqual(found.verdict, "2 workflows are stuck, for 2 reasons. 2 workflows are in a deadlock.")
         XCTAssertEqual(found.problems.filter { $0.reason == .deadlock }.map(\.runID), parents)
@@ -198,7 +198,7 @@ final class ShardListTests: ClusterOfShards {
         let ranges = HashRange.parts(2)
         let own = id("w", in: ranges[0])
         let runs = try [start(id("w", in: ranges[1])), start(id("x", in: ranges[1]), queue: "other"), start(own)]
-        letTimePass(.seconds(75))
+        letTimePass(.seconds(11))
         // A real halving would drop so few strays at once.
         let (home, machine) = (try shard(of: .firstWorkflows), try leader())
         (home.record.hashRange, home.record.hasStrays) = (ranges[0], true)

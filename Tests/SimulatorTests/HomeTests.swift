@@ -41,7 +41,9 @@ final class HomeTests: ClusterOfShards {
         next.seed = world.now
         machines = machines.map { $0 === machine ? next : $0 }
         _ = try XCTUnwrap(next.start(untilItLeads: false)).get()
-        waitUntilServing(group)
+        waitUntil("the node has caught up") {
+            next.node?.observedGroups.allSatisfy { $0.leader != NodeID.none && $0.appliedIndex == $0.lastIndex } == true
+        }
     }
 
     private var isGone: Bool {

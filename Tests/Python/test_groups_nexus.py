@@ -160,6 +160,7 @@ def test_a_group_that_is_down_gets_results_endpoints_and_deletions_when_it_retur
 def test_the_registry_follows_a_group_that_is_recovered_from_an_old_replica(processes, lost):
     groups = Groups(processes)
     groups.add("deleted", "twice")
+    groups.spread("wide", 2)
     [other] = groups[groups.add()]
     wait_for("group 0 can lose a node", lambda: sum(replica.voter for replica in other.group(0).replicas) == 3)
     p = Player(other.channel, "registry")
@@ -168,7 +169,7 @@ def test_the_registry_follows_a_group_that_is_recovered_from_an_old_replica(proc
     folder, old = processes.directory / data(groups[lost][0]), processes.directory / "old"
     shutil.copytree(folder, old)
     groups.restart(*groups[lost])
-    for name in ("deleted", "twice"):
+    for name in ("deleted", "twice", "wide"):
         groups.command("namespace", "delete", name, "--yes")
     groups.command("namespace", "create", "created", "--group", 2)
     groups.command("namespace", "create", "twice", "--group", 3)
@@ -181,6 +182,9 @@ def test_the_registry_follows_a_group_that_is_recovered_from_an_old_replica(proc
     code, out, err = processes.run(*words)
     assert code == 0, out + err
     groups.restart(node)
+    # One shard has returned.
+    wait_for("the registry has it", lambda: "wide" in listed(p))
+    groups.command("namespace", "delete", "wide", "--id", before["wide"].id, "--yes")
     kept = [after["default"], after["twice"], after["created"] if lost == 1 else before["deleted"]]
     p.until(lambda page: {each.namespace_info.id for each in page.namespaces} == {info.id for info in kept}, "ListNamespaces")
     if lost == 2:

@@ -146,7 +146,7 @@ package struct VersionPart: RunPart {
         }
         for remote in run.outbox.remote { if let inherited = remote.versioning { add(inherited.pin) } }
         if !run.isRunning, let pin = current?.pin {
-            for message in run.state.outbox { if case .startChild = message.content { add(pin) } }
+            for message in run.state.undeliveredMessages { if case .startChild = message.content { add(pin) } }
         }
         return busy.ordered()
     }

@@ -63,7 +63,7 @@ struct VersionSurvey {
 }
 
 extension Workflows {
-    /// Call it at the home. All shards that answer have its settings afterwards, so a client can rely on what it is told.
+    /// Call it at the home. All shards that answer have its settings afterwards, so a client can rely on its answer.
     func survey(
         _ deployments: [String], in home: Namespace, for call: any ServiceCall,
         _ body: @escaping (VersionSurvey) -> Void

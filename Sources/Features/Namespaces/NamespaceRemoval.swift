@@ -24,8 +24,12 @@ struct NamespaceRemoval {
         let question = SyncRegistryRequest(askedNumbers: [stub.number])
         let deletion = SyncRegistryRequest(deletedID: stub.id, askedNumbers: [stub.number])
         let finish = { (shardCount: Int) in completion(shardCount == 0 ? .success(()) : .failure(.moved)) }
-        guard deletes, groups.count > 1 else { return tell(deletes ? deletion : question, completion, then: finish) }
+        guard deletes else { return tell(question, completion, then: finish) }
         let last = SyncRegistryRequest(deletedID: stub.id, askedNumbers: [stub.number], deletesShard: true)
+        guard groups.count > 1 else {
+            // A recovery may have brought back a single shard of a spread namespace.
+            return tell(deletion, completion) { $0 == 0 ? finish(0) : tell(last, completion, then: finish) }
+        }
         // The last callbacks of a shard may wait for another shard. So all deliver them before any goes, and none does later.
         tell(question, completion) { shardCount in
             guard shardCount == groups.count else { return tell(last, completion, then: finish) }

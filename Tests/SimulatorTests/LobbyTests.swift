@@ -133,11 +133,8 @@ final class LobbyTests: ClusterOfShards {
         slow.node?.workflows.dispatcher.knowsAllQueues = false
         try startActivity(id("usual", ownedBy: groups[0]))
         try startActivity(urgent, priority: 1)
-        slow.stallsStateStores = true
-        let worker = open(activityPoll())
-        XCTAssertEqual(worker.answers.count, 0)
-        slow.stallsStateStores = false
-        expect(within: 200) { worker.answers.map(\.activityID) == [urgent] }
+        XCTAssertEqual(try queues(of: groups[1]).map(\.taskCount), [0], "only the store has the task")
+        XCTAssertEqual(try call(activityPoll(), at: leader()).activityID, urgent)
     }
 
     func testANewLobbyDoesNotPreferItsOwnShard() throws {

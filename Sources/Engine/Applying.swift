@@ -111,7 +111,7 @@ extension ExecutionMachine {
             result = .refused(error)
         }
         deliveries.deliver(&change)
-        if !offers.isEmpty { handOut(to: offers, &change) }
+        if !offers.isEmpty { handOuts.handOut(to: offers, &change) }
         return (result, change.effects)
     }
 

@@ -4,7 +4,7 @@ extension ExecutionCommand.StartActivity: AnyLevelCommand {
     var runTarget: Target { .own(run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.handOut(engine.task(run), requestID, &change) { run, change throws(ExecutionRejection) in
+        try engine.handOuts.handOut(engine.task(run), requestID, &change) { run, change throws(ExecutionRejection) in
             try run.activities.handOut(self, &change)
         }
     }

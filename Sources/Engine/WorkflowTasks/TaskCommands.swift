@@ -4,7 +4,7 @@ extension ExecutionCommand.StartWorkflowTask: AnyLevelCommand {
     var runTarget: Target { .own(run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.handOut(engine.task(run), requestID, &change) { run, change throws(ExecutionRejection) in
+        try engine.handOuts.handOut(engine.task(run), requestID, &change) { run, change throws(ExecutionRejection) in
             try run.workflowTask.handOut(self, &change)
         }
     }
@@ -24,7 +24,8 @@ extension ExecutionCommand.ReclaimTask: AnyLevelCommand {
     var runTarget: Target { .own(token.run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.handOut(engine.task(token.run), requestID, &change) { run, change throws(ExecutionRejection) in
+        try engine.handOuts.handOut(engine.task(token.run), requestID, &change) {
+            run, change throws(ExecutionRejection) in
             try run.workflowTask.reclaim(token, change)
         }
     }

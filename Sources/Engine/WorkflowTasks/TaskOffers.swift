@@ -12,18 +12,25 @@ extension ExecutionMachine {
         }
     }
 
+    var handOuts: HandOuts { HandOuts(engine: self) }
+}
+
+/// Gives tasks to workers.
+struct HandOuts {
+    let engine: ExecutionMachine
+
     func handOut(to offers: [TaskOffer], _ change: inout Change) {
         guard offers.indices.contains(where: { offers[$0].run > 0 }) else {
             return handOutNewTasks(to: offers, &change)
         }
         handOutNewTasks(to: offers.filter { $0.run == 0 }, &change)
-        guard rules.offersWaitingTasks else { return }
+        guard engine.rules.offersWaitingTasks else { return }
         // The other runs may be in a namespace that must not learn the caller.
         change.principal = []
         for offer in offers where offer.run > 0 {
-            guard let run = lookUp(.index(offer.run)), let namespace = run.namespace, run.isRunning, !run.isHeld
+            guard let run = engine.lookUp(.index(offer.run)), let namespace = run.namespace, run.isRunning, !run.isHeld
             else { continue }
-            scope = namespace
+            engine.scope = namespace
             _ = handOut(offer.scheduledEventID, attempt: offer.attempt, of: run, to: offer, &change)
         }
     }
@@ -46,14 +53,15 @@ extension ExecutionMachine {
     private func task(of effect: ExecutionEffect, for offers: [TaskOffer]) -> (Execution, Int64, Int32, Int)? {
         switch effect {
         case .workflowTaskQueued(let index):
-            guard let run = cache[index], run.namespace === scope, let task = run.state.workflowTask, !task.isStarted,
-                let match = offers.firstIndex(where: { run.workflowTask.isQueued(for: $0, rules) })
+            guard let run = engine.cache[index], run.namespace === engine.scope, let task = run.state.workflowTask,
+                !task.isStarted,
+                let match = offers.firstIndex(where: { run.workflowTask.isQueued(for: $0, engine.rules) })
             else { return nil }
             return (run, task.scheduledEventID, task.attempt, match)
         case .activityQueued(let index, let scheduledEventID):
-            guard let run = cache[index], let activity = run.activities.element(ofEvent: scheduledEventID),
+            guard let run = engine.cache[index], let activity = run.activities.element(ofEvent: scheduledEventID),
                 let match = offers.firstIndex(where: {
-                    $0.isForActivities && rules.isSame($0.queue, activity.attributes.taskQueue.name)
+                    $0.isForActivities && engine.rules.isSame($0.queue, activity.attributes.taskQueue.name)
                         && run.version.takes(activity, on: WorkerVersion($0.version))
                 })
             else { return nil }
@@ -80,7 +88,7 @@ extension ExecutionMachine {
         _ run: Execution, _ requestID: String, _ change: inout Change,
         _ start: (Execution, inout Change) throws(ExecutionRejection) -> ExecutionResult
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let result = try update(run, &change, start)
+        let result = try engine.update(run, &change, start)
         if case .task(let token) = result { change.effects.append(.handedOut(requestID: requestID, token)) }
         return result
     }

@@ -91,7 +91,7 @@ extension NodeStarter {
         }
         do throws(NodeError) { _ = try loadState(of: .spare) } catch {
             guard case .storage(let cause) = error, case .damaged = cause else { throw error }
-            logger.warning("the empty store of this spare node is damaged, and is made anew: \(cause.finding)")
+            report(.repairing(reason: cause.finding))
             openedStores.removeValue(forKey: .spare)?.close()
             try onStorage { () throws(StorageError) in try dataDirectory.dropStore(of: .spare) }
         }

@@ -65,7 +65,8 @@ extension TemporalService {
         guard let token = try? TaskToken(decoding: bytes) else {
             guard let foreign = TemporalToken(bytes) else { return body(nil) }
             return workflows.read(for: call) { _ in
-                fetch(.workflow(id: foreign.workflowID, runID: foreign.runID), for: call) {
+                // A spread namespace would refuse the lookup of a workflow id that is outside its range.
+                fetch(.workflow(id: "", runID: foreign.runID), for: call) {
                     body(engine.cache[RunName.runID(UTF8Key(foreign.runID))]?.namespaceName)
                 }
             }

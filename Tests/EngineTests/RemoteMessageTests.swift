@@ -167,6 +167,59 @@ final class RemoteMessageTests: XCTestCase {
         XCTAssertEqual(here.machine.answers.all.count, 0)
     }
 
+    // MARK: - Successors
+
+    /// Carries only the messages of the newest run of `w`.
+    private func settleNewest() throws {
+        for _ in 0..<8 {
+            guard let remote = here.run.outbox.sendable.first else { return }
+            let answer = try XCTUnwrap(receive(remote, in: there))
+            here.apply(.answerMessages(run: here.run.id.index, answers: [answer]))
+        }
+    }
+
+    func test_aSuccessorDoesNotOvertakeASignal() throws {
+        there.start(far)
+        here.complete(here.take(), .signal(to: far), .continued)
+        here.pass(1_000)
+        here.complete(here.take(), .signal(to: far))
+        try settleNewest()
+        XCTAssertEqual(events("signal", of: far).count, 2)
+        settle()
+        XCTAssertEqual(events("signal", of: far).count, 2)
+        XCTAssertEqual(events("external"), ["externalWorkflowExecutionSignaled"])
+    }
+
+    func test_aSuccessorReusesTheIDOfAChildThatEndsWithItsParent() throws {
+        here.complete(here.take(), .startChild(far))
+        // The first child's start is in flight at the end of its parent, and the second one's is answered.
+        for count in 2...3 {
+            here.signal("go")
+            here.complete(here.take(), .continued)
+            here.pass(1_000)
+            here.complete(here.take(), .startChild(far))
+            try settleNewest()
+            settle()
+            XCTAssertEqual(events("child"), ["childWorkflowExecutionStarted"])
+            XCTAssertTrue(there.run(far).isRunning)
+            XCTAssertEqual(there.machine.runCount, count)
+        }
+    }
+
+    func test_aSuccessorRepeatsOnlyABoundedBacklog() {
+        for count in Array(1...OutboxPart.olderEchoCountMax + 1) + [0] {
+            here.complete(here.take(), .signal(to: far), .continued)
+            XCTAssertEqual(here.run.outbox.remote.count, count)
+            here.pass(1_000)
+        }
+        let large = Temporal.SignalExternalWorkflowExecutionCommandAttributes(
+            execution: .init(workflowID: far), signalName: "large",
+            input: [UInt8](repeating: 0, count: OutboxPart.echoByteCountMax))
+        here.run.outbox.send(.signal(large), initiatedBy: 1)
+        here.complete(here.take(), .continued)
+        XCTAssertEqual(here.run.outbox.remote.count, 0)
+    }
+
     // MARK: - Resets
 
     func test_twoResetsWhileAStartIsInFlightKeepOneChild() throws {

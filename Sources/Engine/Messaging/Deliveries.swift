@@ -137,13 +137,13 @@ package struct Deliveries {
         let needsFunction = engine.formerRuns?.takesStarts != true && child.taskQueue?.name == Execution.functionQueue
         if needsFunction, message.function == nil { return MessageAnswer(outcome: .notFound) }
         var request = child.request
-        request.requestID = "\(parent.execution.runID)/\(message.initiatedEventID)"
+        request.requestID = "\(parent.execution.runID)/\(parent.initiatedEventID)"
         request.userMetadata = message.userMetadata
         if request.priority.isEmpty || engine.rules.obeysAllFields {
             request.priority = Temporal.Priority.merge(request.priority, into: parentPriority)
         }
         let start = ExecutionCommand.Start(
-            runID: change.makeRunID(parent.execution.runID + "child \(message.initiatedEventID)"), request: request,
+            runID: change.makeRunID(parent.execution.runID + "child \(parent.initiatedEventID)"), request: request,
             parent: parent, former: change.former, function: message.function, inherited: inherited)
         do { _ = try engine.versioning(for: start) } catch { return MessageAnswer(outcome: .invalidOverride) }
         guard case .started(_, let runID, _, _)? = try? engine.starts.apply(start, &change) else {

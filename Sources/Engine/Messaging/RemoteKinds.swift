@@ -71,6 +71,9 @@ extension Deliveries {
     func conclude(
         _ remote: RemoteMessage, at place: Int, of sender: Execution, _ answer: MessageAnswer, _ change: inout Change
     ) {
+        if sender.outbox.isEcho(remote) {
+            return engine.update(sender, &change) { $0.outbox.conclude(echo: remote, at: place, answer, &$1) }
+        }
         // The history of an ended run is complete. It keeps the event all the same, or a reset would send the message again.
         if !sender.isRunning, !remote.onlyFindsChild, let event = event(for: answer, to: remote.message) {
             engine.update(sender, &change) { $0.buffer(event, $1) }

@@ -146,7 +146,7 @@ extension Execution {
 
 extension Change {
     /// A recovery may give the index to another entry, so the index alone would not do.
-    fileprivate mutating func makeMessageID() -> Int64 {
+    mutating func makeMessageID() -> Int64 {
         messageCount += 1
         var hash = StableHash(seed: StableHash(seed: entropy).mixed)
         hash.add(index.rawValue)

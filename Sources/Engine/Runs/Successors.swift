@@ -30,7 +30,11 @@ extension RunStarts {
     func begin(_ successor: Successor, after former: Execution, _ change: inout Change) {
         if !change.injectedBugs.forgetsCallbacks { former.callbacks.pass(toSuccessor: &successor.state) }
         former.operations.passDeliveries(to: &successor.state)
+        if former.outbox.messages.contains(where: { former.outbox.foreignHash(of: $0.content) != nil }) {
+            engine.update(former, &change) { $0.outbox.separateRemote(&$1) }
+        }
         engine.update(engine.insert(successor.state, change), &change) { run, change in
+            if former.state.hasRemoteMessages { run.outbox.echo(former.outbox) }
             var request = successor.state.request
             request.input = successor.input
             request.header = successor.header

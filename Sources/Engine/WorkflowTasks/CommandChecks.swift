@@ -48,7 +48,7 @@ extension WorkerCommands {
         var timers = OpenIDs(run.timers.open, rules)
         var activities = OpenIDs(run.activities.open, rules)
         var childCount = run.children.open.count
-        var messageCount = run.outbox.messages.count + run.outbox.remote.count
+        var messageCount = run.outbox.ownCount
         var addedByteCount = 0
         var hasOperations = false
         for (position, command) in commands.enumerated() {

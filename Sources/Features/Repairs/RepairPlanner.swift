@@ -87,7 +87,10 @@ struct RepairPlanner {
             (answer.plan, answer.resets) = (
                 repair?.plan, repair?.resets.map { ExecutionCommand.reset($0).encoded() } ?? []
             )
-        } else if let parent = try reader.workflow(question.workflowID, run: question.run, in: namespace) {
+        } else if let parent = try reader.workflow(question.workflowID, run: question.run, in: namespace),
+            // The child names the run that has started it, but the run of a reset may have adopted it since.
+            parent.state.resetRun == 0
+        {
             do {
                 answer.mayHaveReacted = try mayHaveReacted(parent, toChildOf: question.initiatedEventID, level: level)
             } catch {

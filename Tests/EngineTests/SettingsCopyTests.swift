@@ -53,6 +53,38 @@ final class SettingsCopyTests: XCTestCase {
         XCTAssertEqual(shard.record.retentionMilliseconds, 0)
     }
 
+    /// Recovers group 1 from this state, and returns the entry by which it has taken its settings.
+    private func recover(_ engine: ExecutionMachine) throws -> ExecutionCommand {
+        let place = NamespaceRecord(number: home.number, name: "shop", id: "id", hashRange: home.range)
+        LostShards.replace([place], of: 1, at: LogIndex(index), in: engine)
+        let recovered = try XCTUnwrap(engine.namespaces["shop"])
+        XCTAssertTrue(recovered.awaitsSettings)
+        let answer = shard.settings(missingFrom: Set(recovered.settingsDigests), deployments: [])
+        let entry = ExecutionCommand.copySettings(recovered.record.newestSettings(among: [answer]))
+        XCTAssertEqual(apply(entry, to: engine), .done)
+        XCTAssertGreaterThan(recovered.record.settingsRevision, shard.record.settingsRevision)
+        return entry
+    }
+
+    func test_aRecoveredHomeTakesTheNewestSettings() throws {
+        apply(.updateNamespace(retentionMilliseconds: 5))
+        let early = home.record
+        apply(.updateNamespace(retentionMilliseconds: 500))
+        join("a.1", queue: "q")
+        copy()
+        for records in [[], [early]] {
+            let engine = ExecutionMachine(group: 1)
+            engine.restore(MachineState(level: Version.protocolLevel))
+            engine.namespaces.restore(records, highestNumber: records.first?.number ?? 0)
+            let entry = try recover(engine)
+            XCTAssertEqual(engine.namespaces["shop"]?.settingsDigests, shard.settingsDigests)
+            XCTAssertEqual(apply(entry, to: engine), .refused(.outdated))
+        }
+        apply(.updateNamespace(retentionMilliseconds: 900))
+        _ = try recover(first)
+        XCTAssertEqual(home.record.retentionMilliseconds, 900)
+    }
+
     func test_aShardKeepsItsOwnExpiryAndExportPosition() {
         apply(.updateNamespace(retentionMilliseconds: 5))
         copy()

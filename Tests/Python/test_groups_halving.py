@@ -35,7 +35,7 @@ def test_each_hash_keeps_one_owner_when_a_half_is_lost(processes, lost):
     groups = Groups(processes)
     start(groups.entry, "default", *IDS)
     groups.command("backup", "--out", "early")
-    groups.command("namespace", "create", "shop")
+    groups.command("namespace", "create", "shop", "--retention", "30d")
     spare = groups.spares(1)[0]
     groups.halve(1, "default", "shop")
     wait_for("group 0 has three voters", lambda: sum(replica.voter for replica in spare.group(0).replicas) == 3)
@@ -48,3 +48,4 @@ def test_each_hash_keeps_one_owner_when_a_half_is_lost(processes, lost):
         start(spare, namespace, *ids)
         assert workflows(spare, namespace) == IDS
         assert shards(groups, namespace) == {1: (0, 0.5), 2: (0.5, 0.5)}
+    wait_for("the retention is back", lambda: "retention 30d" in groups.command("namespace", "describe", "shop"))

@@ -5,25 +5,28 @@ import RaftoralEngineMessages
 extension ExecutionMachine {
     /// The revision follows the time, so a home that a recovery has set back gives none twice.
     func didChangeSettings(of namespace: Namespace, _ change: borrowing Change) {
-        guard namespace.isSpread, namespace.isHome else { return }
+        guard namespace.isSpread, namespace.isHome, !namespace.awaitsSettings else { return }
         namespace.record.settingsRevision = max(namespace.record.settingsRevision &+ 1, change.now)
         namespaces.changed.insert(namespace.number)
         namespaces.settingsChangeCount += 1
     }
 
-    /// A recovery has lost the state that the other half began with, so an equal revision proves nothing.
-    func doubtSettings(of namespace: Namespace, _ change: borrowing Change) {
-        namespace.record.settingsRevision = Namespace.unknownRevision
-        didChangeSettings(of: namespace, change)
+    /// A recovery may have lost settings that other shards have. A home keeps the complement of its revision, to compare it with theirs.
+    func doubtSettings(of namespace: Namespace) {
+        let revision = namespace.record.settingsRevision
+        namespace.record.settingsRevision = namespace.isHome ? min(revision, ~revision) : Namespace.unknownRevision
         namespaces.changed.insert(namespace.number)
     }
 }
 
 extension Namespace {
-    /// No home has this revision.
+    /// Nobody copies settings with a negative revision.
     fileprivate static let unknownRevision: Int64 = -1
     /// The settings that one log entry copies to a shard, unless a single worker deployment or the rest of them is larger.
     static let copiedByteCountMax = 512 << 10
+
+    /// This home was recovered, and has yet to take the newest settings that a shard has.
+    package var awaitsSettings: Bool { isSpread && isHome && record.settingsRevision < 0 }
 
     /// The record without what each shard has for itself.
     private var sharedRecord: NamespaceRecord {
@@ -74,6 +77,16 @@ extension Namespace {
     }
 }
 
+extension NamespaceRecord {
+    /// What a recovered home takes of the answers of its shards. It keeps its own settings if these are newer.
+    package func newestSettings(among copies: [ExecutionCommand.CopySettings]) -> ExecutionCommand.CopySettings {
+        var newest = ExecutionCommand.CopySettings(id: id, revision: ~settingsRevision)
+        for copy in copies where copy.revision >= newest.revision && (number == 0 || copy.id == id) { newest = copy }
+        newest.copyCount = copyCount
+        return newest
+    }
+}
+
 extension DeploymentRecord {
     /// Each shard has the drainage of its own runs.
     fileprivate var shared: DeploymentRecord {
@@ -91,7 +104,9 @@ extension ExecutionCommand.CopySettings: RunlessCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let shard = engine.scope
         // The home was asked after the shard had this count. So a late entry cannot bring older settings back.
-        guard !shard.isHome, shard.number == 0 || id == shard.record.id, copyCount == shard.record.copyCount else {
+        guard !shard.isHome || shard.awaitsSettings, shard.number == 0 || id == shard.record.id,
+            copyCount == shard.record.copyCount
+        else {
             throw .outdated
         }
         if let record {
@@ -101,7 +116,12 @@ extension ExecutionCommand.CopySettings: RunlessCommand {
         for name in deletedDeployments { engine.keep(nil, as: name, in: shard, &change) }
         for deployment in deployments { copy(deployment, in: engine, &change) }
         shard.record.copyCount &+= 1
-        shard.record.settingsRevision = isPartial ? Namespace.unknownRevision : revision
+        if isPartial {
+            engine.doubtSettings(of: shard)
+        } else {
+            shard.record.settingsRevision = revision
+            engine.didChangeSettings(of: shard, change)
+        }
         engine.namespaces.changed.insert(shard.number)
         return .done
     }

@@ -13,6 +13,9 @@ package enum LostShards {
         var change = engine.makeChange(
             ApplyContext(group: owner, index: index, timeMilliseconds: engine.newestMilliseconds))
         for record in records.ordered(by: { $0.number < $1.number }) {
+            if let home = namespaces[held: record.number], home.isHome, home.isSpread || !record.hashRange.isWhole {
+                engine.doubtSettings(of: home)
+            }
             if record.number == 0 {
                 // An empty state has the whole of `default`.
                 guard engine.split == nil, namespaces.standard.isOwned, !record.hashRange.isWhole else { continue }
@@ -25,7 +28,7 @@ package enum LostShards {
                 namespaces.adopt(record.stub(in: owner), in: owner)
             }
             guard let shard = namespaces[number: record.number] else { continue }
-            engine.doubtSettings(of: shard, change)
+            engine.doubtSettings(of: shard)
             if owner == .firstWorkflows { namespaces.stubs.put(record.stub(in: owner)) }
         }
     }

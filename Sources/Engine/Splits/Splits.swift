@@ -153,7 +153,7 @@ struct Splits {
         }
         for record in end.namespaces where halved.contains(record.number) {
             guard let namespace = namespaces[number: record.number] else { continue }
-            engine.doubtSettings(of: namespace, change)
+            engine.doubtSettings(of: namespace)
             if group == .firstWorkflows { namespaces.stubs.didGiveUp(record.hashRange, of: record, to: end.plan) }
         }
         giveUp(end.namespaces.filter { !halved.contains($0.number) }, to: end.plan, &change)

@@ -7,7 +7,7 @@ import RaftoralRouter
 import RaftoralTransport
 import RaftoralWorkflows
 
-/// On the leader of a shard: fetches the settings from the home of the namespace. On that of the home: answers this.
+/// On the leader of a shard: fetches the settings from the home of the namespace. It also answers such calls.
 final class SettingsCopier {
     private typealias Completion = (GRPCStatus?) -> Void
 
@@ -54,6 +54,9 @@ final class SettingsCopier {
             guard case .copySettings(var changes)? = try? ExecutionCommand(decoding: result.get().changes) else {
                 return completion(GRPCStatus(.internalError, "the settings of '\(own.name)' cannot be read"))
             }
+            guard changes.revision >= 0 else {
+                return completion(GRPCStatus(.unavailable, "the first shard of '\(own.name)' is being recovered"))
+            }
             guard changes != .init(id: changes.id, revision: own.settingsRevision) else { return completion(nil) }
             changes.copyCount = own.copyCount
             workflows.group.propose(.copySettings(changes), in: own.name) { [self, changes] result in
@@ -68,9 +71,8 @@ final class SettingsCopier {
     }
 
     func fetch(_ call: any ServiceCall, _ request: FetchSettingsRequest) {
-        workflows.read(request.shardNamespace, for: call) { home in
-            guard home.isHome else { return call.failAsMoved() }
-            let changes = home.settings(missingFrom: Set(request.digests), deployments: request.deployments)
+        workflows.read(request.shardNamespace, for: call) { shard in
+            let changes = shard.settings(missingFrom: Set(request.digests), deployments: request.deployments)
             call.respond(FetchSettingsResponse(changes: ExecutionCommand.copySettings(changes).encoded()))
         }
     }

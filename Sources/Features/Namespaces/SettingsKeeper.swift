@@ -35,7 +35,36 @@ final class SettingsKeeper: GroupService {
         let due = namespaces.all.filter { $0.isSpread && $0.isHome && dueAt($0) <= now }.ordered {
             dueAt($0) < dueAt($1)
         }
-        for home in due.prefix(Self.comparedNamespaceCountMax - openCount) { tell(home.record, workflows) }
+        for home in due.prefix(Self.comparedNamespaceCountMax - openCount) {
+            if home.awaitsSettings { recover(home, workflows) } else { tell(home.record, workflows) }
+        }
+    }
+
+    /// Older settings would take limits from the other shards, and a shorter retention would delete their runs.
+    private func recover(_ home: Namespace, _ workflows: Workflows) {
+        // The home may still have a range that it has given away.
+        guard workflows.group.servesOwnGroup, let router = workflows.router else { return }
+        let own = home.record
+        let request = FetchSettingsRequest(
+            shardNamespace: own.name, digests: home.settingsDigests,
+            deployments: home.deployments?.all.map(\.name) ?? [])
+        told[own.number] = (own.settingsRevision, .max)
+        openCount += 1
+        let end = { [self] in
+            openCount -= 1
+            told[own.number] = nil
+        }
+        router.callShards(of: own.name, timeout: workflows.patience(), request: { _ in request }) { result in
+            guard case .success(let shards) = result else { return end() }
+            var copies: [ExecutionCommand.CopySettings] = []
+            for shard in shards {
+                guard case .copySettings(let copy)? = try? ExecutionCommand(decoding: shard.answer.changes) else {
+                    return end()
+                }
+                copies.append(copy)
+            }
+            workflows.group.propose(.copySettings(own.newestSettings(among: copies)), in: own.name) { _ in end() }
+        }
     }
 
     private func tell(_ home: NamespaceRecord, _ workflows: Workflows) {
@@ -88,6 +117,10 @@ extension Workflows {
         response: ((ExecutionResult) -> (any WireMessage)?)? = nil
     ) {
         let before = engine.namespaces[name]
+        guard before?.awaitsSettings != true else {
+            return call.fail(
+                .unavailable, "namespace '\(name)' is recovering its settings: try again when all its groups answer")
+        }
         dispatcher.propose(command, in: name, by: call.principal) { [self] outcome in
             guard let result = call.succeeded(outcome) else { return }
             let message = response?(result)

@@ -125,13 +125,16 @@ package struct QueueCalls: FeatureCalls {
     func listLimits(_ call: any ServiceCall, _ request: ListLimitsRequest) {
         workflows.read(request.namespaceName, for: call) { namespace in
             let (number, limits) = (namespace.number, namespace.record.queues.flatMap(namespace.usages))
+            let owned = OwnedRows(namespace)
             workflows.runs.scan(for: call, of: number) { database throws(StorageError) in
                 var limits = limits
                 for (place, usage) in limits.enumerated() where !usage.limit.taskQueue.isEmpty {
-                    let count = try database.number(
-                        "SELECT count(*) FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ?", .int(number),
-                        .text(usage.limit.taskQueue), .int(QueueKind.activity.rawValue))
-                    limits[place].waitingCount = UInt64(clamping: count)
+                    let count = try database.first(
+                        "SELECT count(*) FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ? AND \(OwnedRows.ofTask)",
+                        [.int(number), .text(usage.limit.taskQueue), .int(QueueKind.activity.rawValue)]
+                            + owned.taskValues
+                    ) { $0.integer(0) }
+                    limits[place].waitingCount = UInt64(clamping: count ?? 0)
                 }
                 return ListLimitsResponse(limits: limits).encoded()
             } completion: {

@@ -78,8 +78,9 @@ final class UsageReporter {
     }
 
     private func pause(_ milliseconds: UInt64) {
-        isBusy = true
-        guard isCurrent else { return }
+        // A split that is aborted at once makes this reporter current again.
+        isBusy = isCurrent
+        guard isBusy else { return }
         _ = group.node.clock.schedule(after: .milliseconds(milliseconds)) { [weak self] in
             self?.isBusy = false
             self?.report()

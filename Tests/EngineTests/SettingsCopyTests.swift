@@ -111,6 +111,18 @@ final class SettingsCopyTests: XCTestCase {
         XCTAssertEqual(shard.settings(.admission, "order")?.countingIndex, 0)
     }
 
+    func test_aCountEndsInAGroupThatCopiesHaveOverfilled() throws {
+        second.namespaces.adopt(NamespaceRecord(number: 9, name: "other", id: "other"), in: 2)
+        let other = try XCTUnwrap(second.namespaces["other"])
+        other.settingsByteCount = QueueSettings.byteCountMax
+        let update = Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate(
+            concurrencyLimit: .init(concurrentTasks: 3))
+        apply(
+            .configureQueue(kind: .admission, request: .init(taskQueue: "order", updateQueueConcurrencyLimit: update)))
+        copy()
+        XCTAssertEqual(apply(.endCount(type: "order", countingIndex: LogIndex(index)), to: second), .done)
+    }
+
     func test_largeDeploymentsArriveInSeveralEntries() {
         let large = [UInt8](repeating: 1, count: Namespace.copiedByteCountMax)
         for version in ["a.1", "b.1", "c.1"] {

@@ -144,7 +144,9 @@ extension QueueSettings {
             throw .invalid("a task queue may have \(QueueSettings.weightCountMax) fairness weights: unset some")
         }
         let byteCount = engine.namespaces.held.reduce(addedByteCount) { $0 + $1.settingsByteCount }
-        guard queues.count <= QueueSettings.countMax, byteCount <= QueueSettings.byteCountMax else {
+        // Copies from homes may have overfilled the group. Counts must still end, and limits be lifted.
+        guard queues.count <= QueueSettings.countMax, addedByteCount <= 0 || byteCount <= QueueSettings.byteCountMax
+        else {
             throw .precondition(
                 "'\(name)' gets no settings: a namespace may have them for \(QueueSettings.countMax) queues and types, "
                     + "and a cluster \(QueueSettings.byteCountMax) bytes of them. Remove some")

@@ -54,6 +54,23 @@ final class UsageLedgerTests: XCTestCase {
         for seed: UInt64 in 0..<40 { run(seed) }
     }
 
+    func testNoKeyIsGrantedBeforeTheLastPageOfAnotherShard() {
+        var settings = QueueSettings(kind: .admission, name: "order", config: .init())
+        settings.keyLimit = .init(concurrentTasks: 1)
+        let (limit, ledger) = (SharedLimit(settings), UsageLedger(id: 1))
+        func grantedKeys(_ use: LimitUse, shard: Int, sequence: UInt64) -> [UInt64] {
+            var usage = ShardUsage(ledger: 1, startedIndex: 1, hashRange: HashRange.parts(2)[shard])
+            (usage.sequence, usage.limits) = (sequence, [use])
+            return ledger.take(usage, limits: [limit], byteQuota: 0, now: 0).grant.ceilings.map(\.key)
+        }
+        let asking = LimitUse(limit: limit.id, wants: [1, 2, 3].map { SlotWant(key: $0, count: 1, priority: 3) })
+        let page = LimitUse(limit: limit.id, count: UsageLedger.partialCount, keys: [1], keyCounts: [1])
+        _ = grantedKeys(page, shard: 0, sequence: 0)
+        XCTAssertEqual(grantedKeys(asking, shard: 1, sequence: 0), [])
+        _ = grantedKeys(LimitUse(limit: limit.id, count: 2, keys: [2], keyCounts: [1]), shard: 0, sequence: 1)
+        XCTAssertEqual(grantedKeys(asking, shard: 1, sequence: 1), [3])
+    }
+
     private func run(_ seed: UInt64) {
         var random = SeededRandom(seed: seed)
         func draw(_ count: Int) -> Int { Int(random.next() % UInt64(count)) }

@@ -6,6 +6,8 @@ struct Holding {
     var range = HashRange.whole
     /// A silent shard keeps what it has, and gets no more.
     var isSilent = false
+    /// The shard has yet to report some of its keys.
+    var isPartial = false
     var counts: [UInt64: Int] = [:]
     /// Slots that loans have moved to other shards, which may not have reported them yet.
     var handovers: [UInt64: Int] = [:]

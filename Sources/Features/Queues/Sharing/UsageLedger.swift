@@ -7,6 +7,8 @@ import RaftoralEngineMessages
 final class UsageLedger {
     /// After so long without a report, the home of a namespace divides the free slots of its limits without that group.
     private static let silenceMillisecondsMax: UInt64 = 3_000
+    /// Replaces the count of a limit in a report if further keys follow.
+    static let partialCount: Int64 = -1
 
     private final class Account {
         /// The last report, without its limits.
@@ -97,6 +99,7 @@ final class UsageLedger {
             }
             counts[0] = count(use.count)
             holdings[use.limit] = Holding(range: usage.hashRange, counts: counts, wants: use.wants)
+            holdings[use.limit]?.isPartial = use.count == Self.partialCount
         }
         for ceiling in usage.ceilings { holdings[ceiling.limit]?.ceilings[ceiling.key] = count(ceiling.count) }
         let handovers = Dictionary(grouping: usage.handovers, by: \.type)
@@ -115,11 +118,11 @@ final class UsageLedger {
             && zip(ranges, ranges.dropFirst()).allSatisfy { $0.next == $1.first }
     }
 
-    /// Nil: a shard does not have the limit yet, or still counts its runs.
+    /// Nil: a shard does not have the limit yet, still counts its runs, or has more keys to report.
     private func divide(_ limit: SharedLimit, now: Nanoseconds) -> LimitDivision? {
         var holdings: [Holding] = []
         for account in accounts {
-            guard var holding = account.holdings[limit.id] else { return nil }
+            guard var holding = account.holdings[limit.id], !holding.isPartial else { return nil }
             holding.isSilent = now > account.heardAt + .milliseconds(Self.silenceMillisecondsMax)
             holdings.append(holding)
         }

@@ -12,6 +12,8 @@ import RaftoralWorkflows
 final class UsageReporter {
     /// Queues and keys for which a group asks the home of a namespace for slots at once. Further ones take turns.
     private static let wantCountMax = 2_048
+    /// Unchanged keys whose counts a group reports to the home of a namespace at once. Further ones follow in the next reports.
+    private static let reportedKeyCountMax = 20_000
     private static let pauseMilliseconds: UInt64 = 10
     /// A new leader of the home learns of an idle shard only by these reports.
     private static let heartbeatMilliseconds: UInt64 = 1_000
@@ -30,6 +32,7 @@ final class UsageReporter {
     /// The ledger, the series and the number of the next report. The ledger 0 only asks for the id of the present one.
     private var header = ShardUsage()
     private var last = ShardUsage()
+    private var unreported: [SlotCounts.Name] = []
     private var isBusy = false
     private var reportAt: Nanoseconds = 0
     private var releaseCount: UInt64 = 0
@@ -147,6 +150,7 @@ final class UsageReporter {
             guard let settings = limit.settings else { return use }
             let whole = SlotCounts.Name(isOfRuns: settings.kind == .admission, queue: settings.name)
             use.count = Int64(namespace.slotCounts[whole])
+            if limit.countPerKey != nil, !unreported.isEmpty { use.count = UsageLedger.partialCount }
             for key in limit.countPerKey == nil ? [] : keys[whole]?.ordered() ?? [] {
                 let name = SlotCounts.Name(isOfRuns: whole.isOfRuns, queue: settings.name, key: key.text)
                 use.keys.append(SharedLimit.hash(of: key.text))
@@ -162,7 +166,13 @@ final class UsageReporter {
         var (names, known) = (notes.changedKeys ?? [], Set(last.limits.map(\.limit)))
         notes.changedKeys = []
         if limits.contains(where: { $0.countPerKey != nil && known.insert($0.id).inserted }) {
-            names.formUnion(namespace.slotCounts.names)
+            unreported = namespace.slotCounts.names
+        }
+        names.formUnion(unreported.suffix(Self.reportedKeyCountMax))
+        if unreported.count > Self.reportedKeyCountMax {
+            unreported.removeLast(Self.reportedKeyCountMax)
+        } else {
+            unreported = []
         }
         var keys: [SlotCounts.Name: [UTF8Key]] = [:]
         for name in names {

@@ -7,6 +7,7 @@ import time
 import groups_pb2 as pb
 import groups_pb2_grpc as rpc
 import grpc
+from everything_calls import unique
 from everything_faults import Cluster
 from groups import Groups, listed
 from nodes import PATIENCE, wait_for
@@ -55,7 +56,7 @@ class ClusterWithSplits(Cluster):
             "new node": lambda: self.chance.choice(new),
             "leader of group 0": lambda: self.nodes[0].group(0).leader_node_id,
         }[role])
-        request = pb.SplitGroupRequest(group_id=source, namespaces=[namespace], halves=halves, node_ids=new, request_id=f"{step} {role}")
+        request = pb.SplitGroupRequest(group_id=source, namespaces=[namespace], halves=halves, node_ids=new, request_id=unique())
         plan = answered(lambda: rpc.GroupServiceStub(self.nodes[0].channel).SplitGroup(request, timeout=PATIENCE)).group_id
 
         def summary():
@@ -68,11 +69,15 @@ class ClusterWithSplits(Cluster):
         self.fault_counts[pb.GroupPhase.Name(outcome.phase)] += 1
         if outcome.phase == pb.GROUP_PHASE_SERVING:
             self.spare_places = []
+        return outcome.split.abort_reason
 
     async def mistreat(self, _, seconds):
         kills, begin = [(step, role) for step in STEPS for role in ROLES], time.monotonic()
         self.chance.shuffle(kills)
         for number, (step, role) in enumerate(kills):
             await asyncio.sleep(max(1, begin + seconds * (number + 1) / len(kills) - time.monotonic()))
-            await asyncio.to_thread(self.split, ("far", "default")[number % 2], number % 4 >= 2, step, role)
+            # A story may start a batch job before the freeze, which aborts a halving.
+            for _ in range(5):
+                if "batch job" not in await asyncio.to_thread(self.split, ("far", "default")[number % 2], number % 4 >= 2, step, role):
+                    break
         assert self.fault_counts["GROUP_PHASE_SERVING"] >= 2 and len(self.groups.owners("default")) > 1

@@ -16,7 +16,10 @@ CHILD_START, CHILD_END = 4, 7
 
 def back_up(processes, node):
     path = processes.directory / f"store-{node.port}.sqlite"
-    wait_for("a backup", lambda: processes.run("backup", "--out", path, "--force", "--address", node.address)[0] == 0)
+    status = node.status()
+    is_divided = any(member.other_group_id for member in status.members)
+    flags = ("--only-group", status.groups[-1].group_id) if is_divided else ()
+    wait_for("a backup", lambda: processes.run("backup", "--out", path, "--force", *flags, "--address", node.address)[0] == 0)
     return path
 
 

@@ -83,7 +83,7 @@ extension NodeStarter {
         for group in opened.recovered.keys.ordered() where group != .membership && group != .spare {
             try onStorage { () throws(StorageError) in try dataDirectory.dropStore(of: group) }
             guard let found = opened.recovered[group], let last = found.entries.last else { continue }
-            // These entries would keep their segments of the log for ever.
+            // These entries would keep their segments of the log permanently.
             let end = SnapshotMetadata(index: last.index, term: last.term, confState: ConfState(voters: []))
             var hardState = found.hardState
             hardState.commit = last.index

@@ -23,7 +23,7 @@ struct IncomingCompletions {
         let name = workflows.engine.namespaces[number: reference.namespace]?.name ?? ""
         let response = CompleteNexusOperationResponse(callerNamespace: name)
         guard !request.onlyChecksToken else { return call.respond(response) }
-        // The router goes on to the next shard, or waits for the end of a split.
+        // The router continues with the next shard, or waits for the end of a split.
         guard workflows.engine.mayOwn(reference) else {
             return call.fail(.notFound, "the operation is not in this group")
         }

@@ -52,7 +52,8 @@ extension Router {
     func routing(toLeaderOf target: GroupTarget, keepsTime: Bool) -> CallRouting {
         var routing = CallRouting(target)
         routing.isForLeader = true
-        if keepsTime, let directory = groups?.directory, directory.ownGroup != nil {
+        // The first node of a recovered group leads before it knows the membership, and so before it serves.
+        if keepsTime, let directory = groups?.directory, directory.ownGroup != nil || group.isLeader {
             routing.logMilliseconds = max(1, directory.newestMilliseconds)
         }
         return routing

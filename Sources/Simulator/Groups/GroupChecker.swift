@@ -98,6 +98,12 @@ final class GroupChecker {
         limits.observe(changed, index: index)
     }
 
+    /// A recovery applies the uncommitted end of a log where nothing observes it.
+    func didMissEntries() {
+        messages.forgetRuns()
+        limits.forgetRuns()
+    }
+
     func founds(_ group: GroupID, node: NodeID, index: LogIndex, digest: UInt64) {
         if freezes[group]?.index != index || freezes[group]?.digest != digest {
             checker.fail(

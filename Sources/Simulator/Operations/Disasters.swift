@@ -41,6 +41,7 @@ final class Disasters {
             best.last.index >= applied
         else { throw Problem("the logs end at \(survivors.map(\.last)), and \(applied) was applied") }
         simulation.operators.log.record("recovers the disk of \(best.member.host) at index \(best.last.index)")
+        if best.last.index > applied { simulation.checker.groups.didMissEntries() }
         first.disk.replaceContents(with: best.member.disk)
         return try open(first.disk)
     }

@@ -9,7 +9,7 @@ extension InjectedBug {
         storyBug("a halving forgets the answers", .dropsAnswersInSplit, .absentSender, MessageChecker.onceRule),
         storyBug(
             "the answers to a silent shard are deleted", .watermarkSkipsShards, .absentSender, MessageChecker.onceRule),
-        storyBug("a remote message is delivered locally", .deliversRemoteLocally, .halving, Families.rule),
+        storyBug("a remote message is delivered locally", .deliversRemoteLocally, .lostAnswers, Families.rule),
         storyBug("a child's end overtakes its start", .childEndOvertakesStart, .lostAnswers, Families.rule),
         storyBug("a closed parent misses a child", .missesLateChildren, .lateAnswers, Families.orphanRule),
         storyBug("a message does not raise the time", .skipsTimeOfRequests, .lateAnswers, GroupChecker.cutRule),
@@ -36,7 +36,7 @@ extension InjectedBug {
         _ name: String, _ bugs: NodeInjectedBugs, _ rule: String,
         _ play: @escaping @Sendable (inout SimulationOptions) -> Void
     ) -> InjectedBug {
-        var bug = bug("shards: \(name)", seeds: 12, seconds: 6, [:]) {
+        var bug = bug("shards: \(name)", seeds: 40, seconds: 6, [:]) {
             play(&$0)
             $0.nodeBugs = bugs
         }

@@ -41,6 +41,8 @@ final class LimitChecker {
         for subject in raised { check(subject) }
     }
 
+    func forgetRuns() { uses = [:] }
+
     private func check(_ subject: Subject) {
         guard var users = uses[subject], let limit = limits[subject] else { return }
         // A parent may have lent its slot to one of its children.

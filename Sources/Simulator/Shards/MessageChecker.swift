@@ -9,7 +9,7 @@ final class MessageChecker {
     static let onceRule = "each message acts once"
 
     /// Runs are named by their namespaces and run ids.
-    private enum Fact: Hashable {
+    enum Fact: Hashable {
         case initiated(run: String, eventID: Int64)
         case childBegan(parent: String, eventID: Int64)
         case ended(run: String)
@@ -17,7 +17,7 @@ final class MessageChecker {
         case received(Signal, number: Int)
     }
 
-    private struct Signal: Hashable {
+    struct Signal: Hashable {
         let sender: String
         let workflowID: String
     }
@@ -47,6 +47,8 @@ final class MessageChecker {
         for run in changed { noteCauses(in: run, isNew: run.id.index == index) }
         for run in changed { checkEffects(in: run) }
     }
+
+    func forgetRuns() { runs = [:] }
 
     private func name(_ runID: String?) -> String { "\(namespace)/\(runID ?? "")" }
 

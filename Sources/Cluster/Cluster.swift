@@ -127,6 +127,9 @@ public final class Cluster {
         health = HealthService(node: node, readiness: readiness, server: server)
         knownGroups = KnownGroups(localGroup, membershipGroup: groups[0], peers: peers)
         knownGroups.serve(router, readiness)
+        router.catchUpWithGroups = { [weak membershipGroup] call, body in
+            membershipGroup?.readBarrier { if case .failure(let error) = $0 { call.fail(error) } else { body() } }
+        }
         (localGroup.fence, localGroup.admission) = (fence, router.admission)
         router.answers.lease = fence
         fence.reportProblems()

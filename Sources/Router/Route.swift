@@ -25,6 +25,8 @@ package final class Route<Request: MethodRequest> {
     let needsLease: Bool
     let kind: LoadKind?
     let countsForQuota: Bool
+    /// Unlike Temporal's API, it can name a run without its workflow id.
+    let isOwnAPI: Bool
     let handler: (any ServiceCall, Request) -> Void
     /// Runs on each node that the call passes, before it is forwarded or handled. False: the call has its answer.
     package var screen: ((any ServiceCall, Request) -> Bool)?
@@ -49,7 +51,8 @@ package final class Route<Request: MethodRequest> {
         self.handler = handler
         needsLease = method.needsLease
         (kind, countsForQuota) = (method.loadKind, method.countsForQuota)
-        if method.node == .leader, method.path.hasPrefix("/temporal.") {
+        isOwnAPI = !method.path.hasPrefix("/temporal.")
+        if method.node == .leader, !isOwnAPI {
             timeoutMilliseconds = TimedCall.timeoutMillisecondsDefault
         }
     }

@@ -36,6 +36,8 @@ package final class Router {
     package var bugs = RoutingBugs()
     /// Runs the body once this node has everything that was acknowledged before, or fails the call.
     package var catchUp: (any ServiceCall, @escaping () -> Void) -> Void = { $1() }
+    /// The same for the members and groups of the cluster.
+    package var catchUpWithGroups: (any ServiceCall, @escaping () -> Void) -> Void = { $1() }
     /// The check of a path's requests. Set it before the methods are served.
     package var requestCheck: (_ path: String) -> RequestCheck? = { _ in nil }
     /// Rewrites a request whose texts cannot be decoded. Nil: there is nothing to rewrite.
@@ -156,7 +158,7 @@ package final class Router {
             return routeToGroup(timed(call, route), request, route, byteCount: byteCount)
         }
         if route.countsForQuota, !call.isRepeated, !admission.tenants.charge(call, to: request.namespaceName) { return }
-        dispatch(timed(guarded(call, route), route), request, route, byteCount: byteCount)
+        dispatch(timed(guarded(unrouted(call, request, route), route), route), request, route, byteCount: byteCount)
     }
 
     @inline(__always)
@@ -312,7 +314,7 @@ package final class Router {
             if typed.method.group == .namespace, groups != nil {
                 call.onMoved = { [weak self] in self?.routeToGroup($0, request, typed, by: routing) }
             }
-            dispatch(guarded(call, typed), request, typed)
+            dispatch(guarded(unrouted(call, request, typed), typed), request, typed)
         }
         return { call.giveUp(GRPCStatus(.cancelled, "the caller was cancelled")) }
     }

@@ -35,11 +35,10 @@ struct RemoteNamespaces {
                 "\(namespaceGroupKey) is the number of a workflow group, or up to \(HashRange.shardCountMax) different ones "
                     + "with commas between them, not '\(text.prefix(40))'")
         }
-        let clock = workflows.node.clock
         let unknown = { ids.first { !membership.workflowGroups.contains($0) } }
+        guard unknown() != nil else { return body(ids) }
         // The group may have been added at another node a moment ago.
-        let end = clock.now + .milliseconds(workflows.node.limits.node.surveyMilliseconds)
-        hold(call, while: { clock.now >= end ? nil : unknown().map { "group \($0) is not known yet" } }) {
+        registry.router?.catchUpWithGroups(call) {
             guard let id = unknown() else { return body(ids) }
             call.fail(
                 .failedPrecondition,

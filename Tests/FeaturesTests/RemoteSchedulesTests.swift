@@ -86,6 +86,15 @@ final class RemoteSchedulesTests: XCTestCase {
         XCTAssertEqual(shards.away.times, [1_010])
     }
 
+    func test_noTimeCountsWhileTheLastActionIsInFlight() throws {
+        let shards = try TwoShards()
+        try shards.home.create("@every 10s", .allowAll) { $0.state = .init(limitedActions: true, remainingActions: 1) }
+        shards.home.pass(to: 1_035)
+        shards.pass(to: 1_036)
+        XCTAssertEqual(shards.away.times, [1_010])
+        XCTAssertEqual(shards.home.progress.accountedCount, 1)
+    }
+
     func test_overlappingTimesWaitForASilentShardWithoutEntries() throws {
         let shards = try TwoShards()
         try shards.home.create("@every 10s", .allowAll)

@@ -63,7 +63,9 @@ extension ScheduleProgress {
     }
 
     private func takesTimes(startingCount: Int) -> Bool {
-        policies.overlapPolicy != .allowAll || buffer.count(where: { $0.overlap == .allowAll }) < startingCount
+        // A time after the last action would count as skipped or dropped.
+        if state.limitedActions, state.remainingActions == 1, order?.action?.isManual == false { return false }
+        return policies.overlapPolicy != .allowAll || buffer.count(where: { $0.overlap == .allowAll }) < startingCount
     }
 
     /// Before the first start it is the time of the creation.

@@ -59,7 +59,8 @@ final class RateScenario: Scenario {
     /// The tasks of the ended run would take 8 s. A shard has only its share of the rate.
     private func beginPolls() {
         client.expect(
-            Self.rule, "\(Self.liveCount) activities", calmSeconds: UInt64(6 / client.shard(of: client.name).fraction))
+            Self.rule, "\(Self.liveCount) activities",
+            calmSeconds: UInt64(6 / (client.shard(of: client.name) ?? .whole).fraction))
         poll(takenCount: 0, since: client.now)
     }
 

@@ -163,10 +163,10 @@ final class ScenarioClient {
 
     var maySpread: Bool { simulation.groups?.profile.spreadPerMille ?? 0 > 0 }
 
-    /// The range of the shard of `default` that has this workflow. It is whole while that shard is frozen.
-    func shard(of id: String) -> HashRange {
-        simulation.checker.groups.range(of: defaultNamespace, hash: StableHash.workflow(id, in: defaultNamespace))
-            ?? .whole
+    /// The range of the shard that has this workflow; nil while that shard is frozen.
+    func shard(of id: String, in namespace: String = defaultNamespace) -> HashRange? {
+        simulation.checker.groups.range(of: namespace, hash: StableHash.workflow(id, in: namespace))
+
     }
 
     /// Some rules of order and time hold only within a shard.

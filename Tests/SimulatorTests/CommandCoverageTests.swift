@@ -44,7 +44,7 @@ final class CommandCoverageTests: XCTestCase {
         _ = run(groups, "groups")
         var shards = SimulationOptions(seed: 1)
         shards.play(ShardStory.halving)
-        shards.playOnly([.drainage, .batch, .schedule])
+        shards.playOnly([.drainage])
         _ = run(shards, "shards")
         // The other commands need the clients and the workers, a lost leader, or a choice that seed 1 has not made.
         for seed: UInt64 in 1...40 where !missing.isEmpty {

@@ -96,6 +96,7 @@ extension ExecutionState {
         let recordedUpdates = updates.filter { $0.acceptedEventID > 0 }.sorted {
             $0.acceptedEventID < $1.acceptedEventID
         }
+        let messages = remoteOutbox.map(\.message) + outbox
         let groups: [[Any?]] = [
             [
                 "run", status, runID, firstRunID, attempt, startedMilliseconds, closedMilliseconds, eventCount,
@@ -113,7 +114,7 @@ extension ExecutionState {
             ["lists", request.memo?.encoded() ?? [], request.searchAttributes?.encoded() ?? [], externalPayloadCount],
             ["task", previousStartedEventID, request.taskTimeoutMilliseconds, isCancelRequested, pauses],
             ["family", parent?.execution, parent?.initiatedEventID, root, children],
-            ["messages", isRunning ? outbox.map(\.initiatedEventID).filter { $0 > 0 } : []],
+            ["messages", isRunning ? messages.map(\.initiatedEventID).filter { $0 > 0 } : []],
             ["requests", Array(signalRequestIDs.dropFirst(Int(inheritedSignalCount))), attachedRequests],
             ["updates", recordedUpdates.map { ($0.updateID, $0.acceptedEventID, $0.completedEventID) }],
             ["version", versioning?.pin.text ?? "", versioning?.version ?? "", versioning?.forced, resetPoints],

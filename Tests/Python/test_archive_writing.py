@@ -31,7 +31,10 @@ def read_object(path):
     assert str(path).endswith(rest.read(varint()).decode())
     kind, (first, last, *_) = rest.read(1)[0], [varint() for _ in range(11)]
     before, after, _ = rest.read(8), rest.read(8), rest.read(8)
-    *_, key_id, salt = [rest.read(varint()) for _ in range(5)]
+    for _ in range(3):
+        rest.read(varint())
+    assert (varint(), varint()) == (0, 0), "one group has no source and no branches"
+    key_id, salt = [rest.read(varint()) for _ in range(2)]
     size = varint()
     assert key_id == HKDF(SHA256(), 8, bytes(32), b"raftoral key id").derive(KEY)
     secret = HKDF(SHA256(), 44, salt, b"raftoral object").derive(KEY)

@@ -39,7 +39,8 @@ def test_the_debian_package_has_what_its_units_name(packages, program):
     units = "".join(unit.read_text() for unit in (root / "lib/systemd/system").iterdir())
     for path in re.findall(r"^ExecStart=/(\S+)", units, re.MULTILINE):
         assert os.access(root / path, os.X_OK)
-    assert set(re.findall(r"/etc/\S+\.conf\b", units)) == set((root / "DEBIAN/conffiles").read_text().split())
+    # The operator writes the file of each instance of `raftoral@`.
+    assert set(re.findall(r"/etc/\S+\.conf\b", units)) == {*(root / "DEBIAN/conffiles").read_text().split(), "/etc/raftoral/%i.conf"}
     licenses = gzip.decompress((root / "usr/share/doc/raftoral/third-party-licenses.gz").read_bytes()).decode()
     for part in ("The Swift runtime", "swift-log: NOTICE", "openssl 3", "sqlite3 3", "libuv1 1", "http-parser 2", "libzstd 1"):
         assert f"=\n{part}" in licenses

@@ -153,12 +153,12 @@ def test_the_page_shows_other_groups_and_outlives_one(browser, processes):
         tab.open("cluster")
         tab.shows("Leader", "group 2", within=tab.row(other.address))
         tab.shows("Spare", within=tab.row(spare.address))
-        tab.open("workflows?ns=shop")
+        tab.open("workflows", ns="shop")
         tab.shows("run of shop")
-        tab.open("cluster?ns=default")
+        tab.open("cluster", ns="default")
         other.end()
         tab.shows("Group 2 has no majority")
-        tab.open("workflows?ns=default")
+        tab.open("workflows", ns="default")
         tab.shows("run of default")
 
 

@@ -25,7 +25,9 @@ extension ClusterCommand {
         var dataDirectory: String
         @Option(help: "HOST:PORT at which other nodes will reach this one.", transform: HostPort.argument)
         var address: HostPort
-        @Option(help: ArgumentHelp("With --join: begin this group again without data, in an empty directory.", valueName: "id"))
+        @Option(
+            help: ArgumentHelp(
+                "With --join: begin this group again without data, in an empty directory.", valueName: "id"))
         var emptyGroup: UInt64?
         @OptionGroup var options: RefoundingOptions
 
@@ -40,9 +42,12 @@ extension ClusterCommand {
             guard let refounding = try options.connect(on: loop) else { return "--empty-group needs --join." }
             defer { refounding.close() }
             Console.out("Group \(group) will lose all its nodes, namespaces and workflows.")
-            guard options.confirms("to empty the group") else { return "Not confirmed: nothing was changed.\n  • --yes confirms it." }
+            guard options.confirms("to empty the group") else {
+                return "Not confirmed: nothing was changed.\n  • --yes confirms it."
+            }
             refounding.confirm = { _, _ in true }
-            let (new, cluster) = try await refounding.foundEmpty(group, in: dataDirectory, at: address, machines: Node.machines())
+            let (new, cluster) = try await refounding.foundEmpty(
+                group, in: dataDirectory, at: address, machines: Node.machines())
             Console.out("✓ \(dataDirectory) is \(options.title(of: new, in: cluster))")
             options.printNextSteps(for: new, in: cluster, directory: dataDirectory) { _ in "cluster recover" }
             return nil

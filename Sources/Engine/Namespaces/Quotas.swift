@@ -28,7 +28,9 @@ extension Namespace {
     package var isFull: Bool { storedByteCountMax > 0 && record.reportedByteCount >= storedByteCountMax }
 
     /// This node's figure is on the other side of the quota than the reported one. `Allot` reports that of all shards.
-    package var needsReport: Bool { !isSpread && storedByteCountMax > 0 && (storedByteCount >= storedByteCountMax) != isFull }
+    package var needsReport: Bool {
+        !isSpread && storedByteCountMax > 0 && (storedByteCount >= storedByteCountMax) != isFull
+    }
 
     /// The quota that refuses a new run.
     /// - Parameter isReplacement: a running run ends for the new one.

@@ -86,8 +86,7 @@ extension Namespace {
     }
 
     /// For a call that cannot wait in a queue. Throws if this shard lacks a slot that the home may yet grant.
-    func ask(for limit: SharedLimit, key: String = "", hasRoom: Bool) throws(ExecutionRejection)
-    {
+    func ask(for limit: SharedLimit, key: String = "", hasRoom: Bool) throws(ExecutionRejection) {
         let key = limit.countPerKey == nil ? 0 : SharedLimit.hash(of: key)
         let waits = !hasRoom && !ceiling(of: limit).isReached && !ceiling(of: limit, key: key).isReached
         usageNotes?.didAsk(for: limit.id, key: key, waits: waits)

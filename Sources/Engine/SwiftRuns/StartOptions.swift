@@ -18,7 +18,8 @@ extension SwiftCommands {
             switch (error, last) {
             case (.alreadyStarted, let last?): throw .alreadyExists(last)
             case (.alreadyEnded, let last?): throw .alreadyEnded(last)
-            case (.exhausted(let reason), _) where engine.scope.reachedQuota() != nil || error == .awaitsRoom: throw .quotaReached(reason)
+            case (.exhausted(let reason), _) where engine.scope.reachedQuota() != nil || error == .awaitsRoom:
+                throw .quotaReached(reason)
             case (.exhausted, _):
                 throw .limitExceeded(.runningCount, value: engine.runningCount + 1, max: change.limits.runningCountMax)
             case (.invalid(let reason), _): throw .invalid(reason)

@@ -30,7 +30,9 @@ extension Workflows {
         } completion: { result in
             if case .failure(let status) = result { return call.failAsUnavailableEverywhere(status.message) }
             guard
-                let shards = try? result.get().map({ try VersionDescription(decoding: $0.answer.queues).versionTaskQueues })
+                let shards = try? result.get().map({
+                    try VersionDescription(decoding: $0.answer.queues).versionTaskQueues
+                })
             else { return call.fail(.internalError, "the answer of another group cannot be read") }
             var sums = shards[0]
             for shard in shards.dropFirst() {

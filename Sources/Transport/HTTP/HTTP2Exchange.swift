@@ -45,7 +45,9 @@ final class HTTP2Exchange: HTTP2Stream, HTTPCarrier {
     private func reserveIfLarge() {
         let byteCountMax = context.limits.messageByteCountMax
         // A client need not fill its window to the last byte.
-        guard let connection, reservation == nil, !isLastFrame, body.count > LargeMessageQueue.smallRequestByteCountMax / 2 else {
+        guard let connection, reservation == nil, !isLastFrame,
+            body.count > LargeMessageQueue.smallRequestByteCountMax / 2
+        else {
             return
         }
         let new = Reservation(byteCount: byteCountMax) { [self] in widenWindow(by: byteCountMax) }

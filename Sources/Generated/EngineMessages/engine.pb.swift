@@ -149,7 +149,7 @@ public enum MessageOutcome: ProtobufEnum {
     case namespaceNotFound
     case alreadyExists
     case invalidOverride
-    /// An adoption has to look at a later run.
+    /// The child has a later run, so the adoption is sent again for that run.
     case continued
     /// Of a later version of the contract.
     case unrecognized(Int32)

@@ -73,7 +73,7 @@ final class QueueWatches {
         return watch
     }
 
-    /// Returns a watch that the parked polls of other lobbies have kept from its turn. Each call looks at one.
+    /// Checks the next watch in round-robin order, and returns it if the parked polls of other lobbies are starving it.
     func findPassedOver(now: Nanoseconds) -> Watch? {
         let level = lines.count - 1
         guard now >= invitationAt, let watch = lines[level].popFirst() else { return nil }

@@ -190,7 +190,7 @@ typedef enum _Raftoral__Engine__MessageOutcome {
   RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_ALREADY_EXISTS = 4,
   RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_INVALID_OVERRIDE = 5,
   /*
-   * an adoption has to look at a later run
+   * the child has a later run, so the adoption is sent again for that run
    */
   RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_CONTINUED = 6
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__MESSAGE_OUTCOME)

@@ -39,13 +39,14 @@ package final class AnswerGate {
     init(clock: any Clock, patience: Nanoseconds) { (self.clock, self.patience) = (clock, patience) }
 
     package var heldCount: Int { held.count }
+    var isInForce: Bool { lease?.isInForce == true }
 
     /// Returns a call whose answer passes this gate.
     /// - Parameter abandon: gets an answer that does not reach the caller.
     package func guarding(_ call: any ServiceCall, acknowledges: Bool, abandon: (([UInt8]) -> Void)? = nil)
         -> any ServiceCall
     {
-        lease?.isInForce == true ? GuardedCall(call, self, acknowledges: acknowledges, abandon: abandon) : call
+        isInForce ? GuardedCall(call, self, acknowledges: acknowledges, abandon: abandon) : call
     }
 
     /// Calls `send` once: without a refusal when the answer may leave.

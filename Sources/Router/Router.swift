@@ -320,7 +320,7 @@ package final class Router {
     }
 
     func guarded<Request>(_ call: any ServiceCall, _ route: Route<Request>) -> any ServiceCall {
-        route.needsLease
+        route.needsLease && answers.isInForce
             ? answers.guarding(call, acknowledges: route.method.acknowledges, abandon: route.abandon) : call
     }
 

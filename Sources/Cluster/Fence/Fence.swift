@@ -22,6 +22,8 @@ package final class Fence: Lease {
     private var archivedIndex: LogIndex = 0
     private let startedAt: Nanoseconds
     private let hasArchive: Bool
+    /// Each call asks for this, and reading it from the state would copy the state.
+    private var hadArchive = false
     private var wasHeld = false
     private var lossCount: UInt64 = 0
 
@@ -65,6 +67,7 @@ package final class Fence: Lease {
     /// Call it when the state or the archived index may have changed, before anything acts on the change.
     func follow() {
         let (state, bugs) = (state, group.injectedBugs)
+        hadArchive = !state.isEmpty
         if bugs.contains(.leasesByArchivedIndex), node.archive.index > archivedIndex {
             renewals.didApply(at: 0, proposedAt: node.clock.continuousNow)
             renewals.didArchive(through: LogIndex(.max))
@@ -99,7 +102,7 @@ package final class Fence: Lease {
     var mayServe: Bool { !isStopped && isHeld }
 
     package var isStopped: Bool { stoppedAt != nil }
-    package var isInForce: Bool { !hasCaughtUp || hasArchive || !state.isEmpty }
+    package var isInForce: Bool { !hasCaughtUp || hasArchive || hadArchive }
 
     /// The cluster has stopped, and the answers to the commands before the stop have had their time to leave.
     var isClosed: Bool {

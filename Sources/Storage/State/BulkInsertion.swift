@@ -1,3 +1,5 @@
+import RaftoralBase
+
 /// Collects new rows of a table, and inserts many with one statement. SQLite then keeps its position in each index from one row to the
 /// next, which saves two fifths of its work. Queries find the rows only after `flush`.
 package struct BulkInsertion {
@@ -8,7 +10,9 @@ package struct BulkInsertion {
     private let columnCount: Int
     private let single: String
     private let bulk: String
-    private var values: [StateValue] = []
+    /// The arguments of `add`. Joining them would copy each value.
+    private var pieces: [[StateValue]] = []
+    private var valueCount = 0
 
     package init(into table: String, columnCount: Int, of database: StateDatabase) {
         (self.database, self.columnCount) = (database, columnCount)
@@ -20,16 +24,29 @@ package struct BulkInsertion {
 
     /// Adds the next columns of a row.
     package mutating func add(_ columns: [StateValue]) throws(StorageError) {
-        values += columns
-        guard values.count == columnCount * Self.insertedRowCountMax else { return }
-        defer { values.removeAll(keepingCapacity: true) }
-        try database.execute(bulk, values)
+        pieces.append(columns)
+        valueCount += columns.count
+        if valueCount == columnCount * Self.insertedRowCountMax { try insert(by: bulk, parameterCount: valueCount) }
     }
 
     package mutating func flush() throws(StorageError) {
-        defer { values.removeAll(keepingCapacity: true) }
-        for start in stride(from: 0, to: values.count, by: columnCount) {
-            try database.execute(single, Array(values[start..<start + columnCount]))
+        if valueCount > 0 { try insert(by: single, parameterCount: columnCount) }
+    }
+
+    private mutating func insert(by sql: String, parameterCount: Int) throws(StorageError) {
+        defer {
+            pieces.removeAll(keepingCapacity: true)
+            valueCount = 0
         }
+        let statement = try database.statement(sql)
+        var boundCount = 0
+        for piece in pieces {
+            try statement.bind(piece, after: boundCount)
+            boundCount += piece.count
+            guard boundCount == parameterCount else { continue }
+            while try statement.step() {}
+            boundCount = 0
+        }
+        invariant(boundCount == 0, "only whole rows are inserted")
     }
 }

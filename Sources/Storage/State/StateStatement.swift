@@ -29,10 +29,15 @@ package final class StateStatement {
     /// Begins anew with these as its first parameters. Further ones keep their values.
     package func bind(_ values: [StateValue]) throws(StorageError) {
         sqlite3_reset(statement)
+        try bind(values, after: 0)
+    }
+
+    /// Sets the parameters that follow the first `boundCount`. Precondition: the statement is not in the middle of its rows.
+    func bind(_ values: [StateValue], after boundCount: Int) throws(StorageError) {
         // SQLite makes a copy.
         let transient = unsafeBitCast(-1, to: sqlite3_destructor_type.self)
         for place in values.indices {
-            let index = Int32(place + 1)
+            let index = Int32(boundCount + place + 1)
             let result: Int32
             switch values[place] {
             case .integer(let number): result = sqlite3_bind_int64(statement, index, number)

@@ -45,7 +45,8 @@ package struct RunWriter {
 
     /// Precondition: no run occurs twice.
     package mutating func write(all runs: [StoredExecution]) throws(StorageError) {
-        for run in runs { try add(run) }
+        // Iterating over the elements would copy each one.
+        for place in runs.indices { try add(runs[place]) }
         try flush()
     }
 

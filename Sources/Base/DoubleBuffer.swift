@@ -18,6 +18,13 @@ public struct DoubleBuffer<Element> {
     @inlinable
     public mutating func append(contentsOf elements: [Element]) { filled.append(contentsOf: elements) }
 
+    /// Empties `elements`. If nothing else refers to that array, no element is retained or released.
+    @inlinable
+    public mutating func append(moving elements: inout [Element]) {
+        elements.reverse()
+        while let element = elements.popLast() { filled.append(element) }
+    }
+
     /// Everything that was appended since the last time, in order. Give it back when it has been gone through.
     @inlinable
     public mutating func take() -> [Element] {

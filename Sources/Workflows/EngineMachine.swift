@@ -155,21 +155,21 @@ package final class EngineMachine: StateMachine {
             origin: injectedBugs.contains(.appliesRepetitions) ? nil : entry.origin)
         switch content {
         case .own(let command):
-            let (result, more) = engine.apply(command, context)
+            var (result, more) = engine.apply(command, context)
             proposed?.commandResult = result
             admission?.observe(command)
             probe?.didApply(command, result)
-            collect(more)
+            collect(&more)
             if case .settings = command { hasUrgentChange = true }
         case .execution(let command, let offers, let namespace, let principal):
             context.namespace = namespace
-            let (result, more) = engine.apply(
+            var (result, more) = engine.apply(
                 probe?.distort(command) ?? command, context, offers: offers, by: principal)
             probe?.didApplyExecution(command, result)
             proposed?.executionResult = result
             admission?.observe(command, in: namespace)
             for place in offers.indices where offers[place].run > 0 { admission?.noteBacklog() }
-            collect(more)
+            collect(&more)
             if command.isStoredAtOnce { hasUrgentChange = true }
         }
     }
@@ -204,9 +204,9 @@ package final class EngineMachine: StateMachine {
             file: "log entry \(index) (protocol level \(level))", found: level, known: Version.protocolLevel)
     }
 
-    private func collect(_ more: [ExecutionEffect]) {
+    private func collect(_ more: inout [ExecutionEffect]) {
         guard !more.isEmpty else { return }
-        effects.append(contentsOf: more)
+        effects.append(moving: &more)
         let count = runtimeEffects.count
         engine.moveFunctionEffects(to: &runtimeEffects)
         newestEffectCount = runtimeEffects.count - count

@@ -97,7 +97,7 @@ extension Group {
         let byteCountMax = isLarge ? node.limits.largeMessageByteCountMax : node.limits.node.commandByteCountMax
         propose(payload, proposal, byteCountMax: byteCountMax) { outcome in
             let result: Result<ExecutionResult, CommandError> = outcome.flatMap {
-                proposal.executionResult.map { .success($0) } ?? .failure(.unreadable)
+                if let result = proposal.executionResult.take() { .success(result) } else { .failure(.unreadable) }
             }
             proposal.onOutcome.take()?(result.commandError)
             completion(result)

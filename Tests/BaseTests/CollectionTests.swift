@@ -52,6 +52,14 @@ final class CollectionTests: XCTestCase {
         }
     }
 
+    func test_aDoubleBufferKeepsTheOrderOfMovedElements() {
+        var (buffer, elements) = (DoubleBuffer<Int>(), [2, 3, 4])
+        buffer.append(1)
+        buffer.append(moving: &elements)
+        XCTAssertEqual(elements, [])
+        XCTAssertEqual(buffer.take(), [1, 2, 3, 4])
+    }
+
     func test_aDoubleBufferGivesLargeRoomBack() {
         var buffer = DoubleBuffer<Int>()
         buffer.append(contentsOf: Array(0..<5_000))

@@ -1,5 +1,7 @@
 import RaftoralBase
 import RaftoralCluster
+import RaftoralMessages
+import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTelemetry
 import RaftoralTemporalMessages
@@ -51,6 +53,15 @@ final class Lobbies: GroupService {
     }
 
     func remove(_ lobby: Lobby) { lobbies[lobby.key] = nil }
+
+    /// Returns the task in a poll's answer to its shard. If that one is down, the task times out.
+    func requeue(_ answer: [UInt8], in namespace: String) {
+        // The answers to both kinds of polls have their token in field 1.
+        let token = answer.withUnsafeBytes { $0.protobufField(1).map { Array($0) } } ?? []
+        guard case .hash(let hash) = ShardKey(task: token, in: namespace) else { return }
+        let timeout = Nanoseconds.milliseconds(node.limits.node.proposalTimeoutMilliseconds)
+        router?.call(ReturnTaskRequest(taskToken: token), at: .shard(namespace, hash: hash), timeout: timeout) { _ in }
+    }
 
     /// Any one shard that hears of it closes the worker's lobbies, so the call succeeds without the others.
     func shutDown(_ call: any ServiceCall, _ request: Temporal.ShutdownWorkerRequest) {

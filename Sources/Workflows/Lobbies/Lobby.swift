@@ -8,7 +8,7 @@ import RaftoralTransport
 /// The polls that one worker has sent to this node for one queue of a spread namespace. They wait here, and visit the shards that
 /// have tasks (docs/internals/decisions/0053-lobbies.md).
 ///
-/// A poll is at one shard at a time, and only its worker takes it away from there. So a task is as safe as with a forwarded poll.
+/// Only the worker cancels a visit. An overdue one continues without its poll, because the shard may have given it a task.
 final class Lobby {
     /// How long a poll waits at a busy shard for its next task. Meanwhile it takes no task of another shard.
     static let parkedMillisecondsMax: UInt64 = 1_000
@@ -18,6 +18,10 @@ final class Lobby {
     static let watchMillisecondsMax: UInt64 = 30_000
     /// How long the first poll of a worker waits for the answers of all shards, so that the nearest one has no advantage.
     static let openingMillisecondsMax: UInt64 = 500
+    /// How long a poll waits for a shard that does not answer. Then it is free for the tasks of the other shards.
+    static let visitMillisecondsMax: UInt64 = 2_000
+    /// How long a task that has come too late for its poll waits for another poll of that worker. Then it returns to its shard.
+    static let lateTaskMillisecondsMax: UInt64 = 1_000
     /// The pause before the next watch at a shard that has failed.
     private static let retryMilliseconds: UInt64 = 500
 
@@ -27,6 +31,7 @@ final class Lobby {
         let expiry: Nanoseconds
         var timer: (any ScheduledTimer)?
         var visit: VisitCall?
+        var visitTimer: (any ScheduledTimer)?
 
         init(_ call: any ServiceCall, arrival: Nanoseconds, expiry: Nanoseconds) {
             (self.call, self.arrival, self.expiry) = (call, arrival, expiry)
@@ -44,6 +49,8 @@ final class Lobby {
         var busyUntil: Nanoseconds = 0
         /// The polls to park while it is busy: one for each task that has come from it.
         var creditCount = 0
+        /// The visits that continue without their polls. As many waiting polls stay away from this shard.
+        var overdueCount = 0
         /// Not nil from a failed watch to the next answer.
         var retryAt: Nanoseconds?
 
@@ -60,6 +67,8 @@ final class Lobby {
     private let opensAt: Nanoseconds
     private var shards: [Shard]
     private var waiting: Deque<Poll> = []
+    /// The answers of overdue visits, the oldest first.
+    private var lateTasks: Deque<(answer: [UInt8], expiry: Nanoseconds)> = []
     /// With those that visit a shard.
     private var pollCount = 0
     private var usedAt: Nanoseconds
@@ -87,6 +96,7 @@ final class Lobby {
         wakeUp.take()?.timer.cancel()
         for shard in shards { shard.watch.take()?.cancel() }
         while let poll = waiting.popFirst() { end(poll, with: outcome) }
+        while let task = lateTasks.popFirst() { lobbies.requeue(task.answer, in: key.namespace) }
     }
 
     // MARK: - Polls
@@ -113,6 +123,7 @@ final class Lobby {
 
     private func cancel(_ poll: Poll) {
         guard poll.visit != nil || withdraw(poll) else { return }
+        poll.visitTimer.take()?.cancel()
         poll.visit.take()?.cancel()
         end(poll, with: nil)
         // Without the watches, other workers get the tasks of a sticky queue at once.
@@ -137,6 +148,7 @@ final class Lobby {
     /// Sends the polls and watches that the state calls for.
     private func advance() {
         let now = now
+        deliverLateTasks()
         if now < opensAt, shards.contains(where: { $0.last == 0 && $0.retryAt == nil }) {
             wake(at: opensAt)
         } else {
@@ -145,7 +157,9 @@ final class Lobby {
                 visit(shard, with: poll)
             }
             for shard in shards where now < shard.busyUntil {
-                while shard.creditCount > 0, waiting.count > Self.unparkedPollCountMin, let poll = takePoll() {
+                while shard.creditCount > 0, waiting.count > Self.unparkedPollCountMin + shard.overdueCount,
+                    let poll = takePoll()
+                {
                     shard.creditCount -= 1
                     visit(shard, with: poll, stayMilliseconds: Self.parkedMillisecondsMax)
                 }
@@ -170,6 +184,7 @@ final class Lobby {
     private func chooseShard() -> Shard? {
         var (chosen, sum): (Shard?, UInt64) = (nil, 0)
         for shard in shards where shard.notice.taskCount > 0 && shard.knownPriority <= chosen?.knownPriority ?? .max {
+            guard waiting.count > shard.overdueCount else { continue }
             sum = shard.weight + (shard.knownPriority == chosen?.knownPriority ? sum : 0)
             if node.random.next() % sum < shard.weight { chosen = shard }
         }
@@ -199,12 +214,16 @@ final class Lobby {
         }
         if keepsID { (call.callID, call.copy) = (poll.call.callID, poll.call.copy) }
         poll.visit = call
+        poll.visitTimer = node.clock.schedule(after: .milliseconds(Self.visitMillisecondsMax)) { [self] in
+            release(poll, from: shard)
+        }
         send(call, shard.first)
     }
 
     /// This node's own dispatcher may be the caller, so nothing is sent from here.
     private func didVisit(_ shard: Shard, with poll: Poll, _ outcome: VisitCall.Outcome) {
         poll.visit = nil
+        poll.visitTimer.take()?.cancel()
         let now = now
         var mayWait = !isClosed && poll.timer != nil
         switch outcome {
@@ -219,6 +238,39 @@ final class Lobby {
         }
         if mayWait { waiting.prepend(poll) } else { end(poll, with: outcome) }
         wake(at: now)
+    }
+
+    /// Takes the poll from its overdue visit. The shard gets no further poll until it sends a new notice.
+    private func release(_ poll: Poll, from shard: Shard) {
+        shard.overdueCount += 1
+        poll.visit?.detach { [self] _, outcome in
+            // This node's own dispatcher may be in the middle of its queue.
+            _ = node.clock.schedule(after: 0) { [self] in didVisitLate(shard, outcome) }
+        }
+        didVisit(shard, with: poll, .answer([]))
+    }
+
+    private func didVisitLate(_ shard: Shard, _ outcome: VisitCall.Outcome) {
+        shard.overdueCount -= 1
+        if case .answer(let task) = outcome, !task.isEmpty {
+            guard !isClosed else { return lobbies.requeue(task, in: key.namespace) }
+            lateTasks.append((task, now + .milliseconds(Self.lateTaskMillisecondsMax)))
+        } else {
+            (shard.notice, shard.creditCount) = (TaskNotice(), 0)
+        }
+        advance()
+    }
+
+    private func deliverLateTasks() {
+        while let expiry = lateTasks.first?.expiry {
+            if now >= expiry {
+                lobbies.requeue(lateTasks.removeFirst().answer, in: key.namespace)
+            } else if !waiting.isEmpty, let poll = takePoll() {
+                end(poll, with: .answer(lateTasks.removeFirst().answer))
+            } else {
+                return wake(at: expiry)
+            }
+        }
     }
 
     // MARK: - Watches

@@ -15,8 +15,8 @@ final class VisitCall: ServiceCall {
     var callID = ""
     var copy: UInt32 = 0
     var onCancel: (() -> Void)?
-    /// The worker's call. A watch has none.
-    private let poll: (any ServiceCall)?
+    /// The worker's call. A watch has none, and neither has an overdue visit.
+    private var poll: (any ServiceCall)?
     private var completion: ((VisitCall, Outcome) -> Void)?
     private var isWithdrawn = false
 
@@ -29,6 +29,9 @@ final class VisitCall: ServiceCall {
 
     var trace: TraceContext? { poll?.trace }
     var isCancelled: Bool { isWithdrawn || poll?.isCancelled == true }
+
+    /// Lets the visit continue without the worker's call, and with another completion.
+    func detach(completion: @escaping (VisitCall, Outcome) -> Void) { (poll, self.completion) = (nil, completion) }
 
     func cancel() {
         guard completion.take() != nil else { return }

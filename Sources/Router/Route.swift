@@ -43,6 +43,8 @@ package final class Route<Request: MethodRequest> {
     /// Takes a call for a spread namespace at the node that has got it, which may have no shard. A call with a target of its own
     /// reaches the handler instead.
     package var whenSpread: ((any ServiceCall, Request) -> Void)?
+    /// The method is no read, but is meant for all shards, and is safe to repeat. So one shard's answer does not end it after a halving.
+    package var changesAllShards = false
     /// For a call over the wire that has no deadline. Nil: the handler ends its waits itself, or is meant to keep waiting.
     package var timeoutMilliseconds: UInt64?
 

@@ -6,22 +6,72 @@ import RaftoralTemporalMessages
 import RaftoralTransport
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
+@_spi(Simulation) @testable import RaftoralNode
+@testable import RaftoralRouter
 @testable import RaftoralSimulator
 
 /// A node of group 1 is cut off while the cluster gets its second group.
 final class StaleShardTests: ClusterOfShards {
     func testANodeThatCatchesUpPastAHalvingCountsNotOnlyItsShard() throws {
+        try checkRefusal(of: Temporal.CountWorkflowExecutionsRequest(namespace: namespace))
+    }
+
+    func testANodeThatCatchesUpPastAHalvingResendsNotOnlyTheCallbacksOfItsShard() throws {
+        try checkRefusal(of: ResendCallbacksRequest(namespace: namespace))
+    }
+
+    func testARoutedResendContinuesInTheShardThatWasSplitOffWhileItWaited() throws {
+        try register(namespace)
+        try addSpares(1)
+        letTimePass(.seconds(1))
+        let router = try XCTUnwrap(machines[0].node).cluster.router
+        let route = try XCTUnwrap(router.route(of: ResendCallbacksRequest.self))
+        var resume: (() -> Void)?
+        route.screen = { call, request in
+            resume = { route.handler(call, request) }
+            return false
+        }
+        var answer: Result<ResendCallbacksResponse, GRPCStatus>?
+        let request = ResendCallbacksRequest(namespace: namespace)
+        machines[0].loop.deliver { router.call(request, timeout: nil) { answer = $0 } }
+        waitUntil("the call is admitted") { resume != nil }
+        route.screen = nil
+        try halve()
+        machines[0].loop.deliver { resume?() }
+        waitUntil("the call has its answer") { answer != nil }
+        XCTAssertEqual(try answer?.get().nextPageToken.isEmpty, false)
+    }
+
+    func testACallToAllShardsIsNotAnsweredByTheOwnShardAlone() throws {
+        try register(namespace)
+        try halve()
+        let (router, name) = (try XCTUnwrap(machines[0].node).cluster.router, namespace)
+        var outcome: Result<Int, GRPCStatus>?
+        machines[0].loop.deliver {
+            // The router hears of a split only after the turn that has applied it.
+            router.isAmongGroups = false
+            router.callShards(of: name, timeout: nil) { _ in
+                Temporal.DescribeNamespaceRequest(namespace: name)
+            } completion: {
+                outcome = $0.map(\.count)
+            }
+        }
+        waitUntil("the call has its answer") { outcome != nil }
+        XCTAssertEqual(outcome, .failure(.moved))
+    }
+
+    private func checkRefusal(of request: some MethodRequest) throws {
         try register(namespace)
         for range in HashRange.parts(2) { try start(id("order", in: range)) }
         let caller = try cutOffFollower()
         defer { caller.end() }
         try halve()
         var answer: Result<[UInt8], GRPCStatus>?
-        let request = Temporal.CountWorkflowExecutionsRequest(namespace: namespace)
         caller.ask(type(of: request).methodPath, request.encoded()) { answer = $0 }
         letTimePass(.milliseconds(10))
         network.healAll()
-        waitUntil("the count has its answer") { answer != nil }
+        waitUntil("the call has its answer") { answer != nil }
         XCTAssertEqual(answer, .failure(.moved))
     }
 

@@ -115,7 +115,10 @@ final class GroupServer {
         // Reads bypass `apply`, and a read of the store may see rows vanish. So the group must still be the owner at their end.
         // A wait that has found its run answers with what names that run in the next group.
         let isRead = method.isRead && !answer.forbidsRepetition || call.routing.shardNeed == .steadyRange
-        if isRead || answer.hasCode(.notFound), !router.bugs.readsMovedRuns, let detour = detour(after: call, router) {
+        let needsRange = isRead || call.routing.shardNeed == .wholeRange && call.request.changesAllShards
+        if needsRange || answer.hasCode(.notFound), !router.bugs.readsMovedRuns,
+            let detour = detour(after: call, router)
+        {
             answer.replace(with: .moved)
             answer.detour = detour
         } else if answer.hasCode(.unavailable), !call.isFailureFinal, router.answers.lease?.isStopped != true,

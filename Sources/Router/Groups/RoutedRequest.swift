@@ -7,6 +7,8 @@ import RaftoralTransport
 protocol RoutedRequest: AnyObject {
     var method: Method { get }
     var namespaceName: String { get }
+    /// As `Route.changesAllShards`.
+    var changesAllShards: Bool { get }
     func encoded() -> [UInt8]
     /// As `Route.screen`.
     func screen(_ call: any ServiceCall) -> Bool
@@ -41,6 +43,7 @@ final class TypedRequest<Request: MethodRequest>: RoutedRequest {
 
     var method: Method { route.method }
     var namespaceName: String { request.namespaceName }
+    var changesAllShards: Bool { route.changesAllShards }
 
     /// As the method's row says. Precondition: it does not say `own`.
     var target: GroupTarget {

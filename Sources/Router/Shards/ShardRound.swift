@@ -57,6 +57,10 @@ final class ShardRound<Request: MethodRequest> {
 
     private func take(_ result: Result<Request.Answer, GRPCStatus>, at hash: UInt64) {
         guard completion != nil else { return }
+        // A node that had not heard of other groups has answered by itself, and may have caught up past a halving meanwhile.
+        if case .success = result, places[hash] == nil, router.rangeOfName(name)?.isWhole == false {
+            return take(.failure(.moved), at: hash)
+        }
         let hinted = HashRange(first: hash, last: hints.first { $0 > hash }.map { $0 - 1 } ?? .max)
         let group = places[hash]?.group ?? router.groups?.directory.group(ofNamespace: name, hash: hash)
         var outcome = Outcome(range: places[hash]?.range ?? hinted, group: group ?? .firstWorkflows, answer: result)

@@ -36,7 +36,7 @@ extension Router {
     /// A call that names an id needs no wrapper, because its handler checks the hash.
     @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     func unrouted<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>) -> any ServiceCall {
-        let sumsShards = route.whenSpread != nil && route.method.isRead
+        let sumsShards = route.whenSpread != nil && (route.method.isRead || route.changesAllShards)
         if !sumsShards {
             guard route.isOwnAPI, case .unknown? = route.shardKey?(request) else { return call }
         }

@@ -20,7 +20,9 @@ struct CallbackResends {
     let workflows: Workflows
 
     func register(on router: Router) {
-        router.serve(serve).whenSpread = { [unowned router] call, request in
+        let route = router.serve(serve)
+        route.changesAllShards = true
+        route.whenSpread = { [unowned router] call, request in
             let name = request.namespaceName
             if !request.workflowID.isEmpty {
                 router.pass(call, request, to: .shard(name, hash: StableHash.workflow(request.workflowID, in: name)))

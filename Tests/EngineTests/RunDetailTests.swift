@@ -134,7 +134,7 @@ final class RunDetailTests: XCTestCase {
         }
     }
 
-    func test_aLinkOfACallbackIsNotRepeatedInItsEvent() {
+    func test_onlyTheEventOfAnUpdateRepeatsALinkOfItsCallback() {
         let callbacks = [Temporal.Callback(nexus: .init(url: "temporal://system"), links: [[1]])]
         (bench.request.links, bench.request.completionCallbacks) = ([[1], [2]], callbacks)
         bench.request.workflowIDConflictPolicy = .useExisting
@@ -147,7 +147,7 @@ final class RunDetailTests: XCTestCase {
         bench.apply(.update(.init(request: .init(workflowExecution: .init(workflowID: "w"), request: update))))
         bench.complete(bench.take(), messages: [.acceptance("u")])
         XCTAssertEqual(
-            (1...bench.run.history.count).flatMap { bench.run.history.event($0)?.links ?? [] }, [[2], [2], [2]])
+            (1...bench.run.history.count).flatMap { bench.run.history.event($0)?.links ?? [] }, [[2], [2], [1], [2]])
     }
 
     func test_aRunCountsTheExternalPayloadsOfItsHistory() {

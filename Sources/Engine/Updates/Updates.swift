@@ -30,8 +30,7 @@ package struct UpdatePart: RunPart {
     func admit(
         _ asked: Temporal.UpdateWorkflowExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) {
-        var request = asked.request ?? Temporal.Request()
-        request.links = request.links.without(linksOf: request.completionCallbacks, change.rules)
+        let request = asked.request ?? Temporal.Request()
         let updateID = request.meta?.updateID ?? ""
         if let index = updateIndex(of: updateID, change.rules), run.isRunning || all[index].acceptedEventID > 0 {
             if !request.completionCallbacks.isEmpty { try attach(request, toUpdateAt: index, change) }

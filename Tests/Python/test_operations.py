@@ -206,7 +206,8 @@ def test_updates_and_activities_call_only_permitted_urls_and_again_after_a_resta
         assert server.next().answer(200).json == 7
 
 
-def test_a_workflow_signals_with_start_only_in_its_own_namespace(processes):
+@pytest.mark.parametrize(("sdk_version", "mark"), [("1.32.0", None), ("1.33.0", b"true")])
+def test_a_workflow_signals_with_start_only_in_its_own_namespace(processes, sdk_version, mark):
     """In a cluster that has never had an endpoint."""
     p = NexusPlayer(processes.node("--bootstrap").wait_until_running().channel, "system")
     p.until(lambda found: found.namespace_info.capabilities.standalone_nexus_operation, "DescribeNamespace")
@@ -217,10 +218,13 @@ def test_a_workflow_signals_with_start_only_in_its_own_namespace(processes):
         names = {"service": "temporal.api.workflowservice.v1.WorkflowService", "operation": "SignalWithStartWorkflowExecution"}
         return p.operation(endpoint="__temporal_system", input={"data": data}, **names)
 
-    p.run(operation(), operation(), operation(namespace="bank"), operation(signal_name="x" * 1_001))
+    p.start()
+    operations = operation(), operation(), operation(namespace="bank"), operation(signal_name="x" * 1_001)
+    p.complete(p.task(), *operations, sdk_metadata={"sdk_name": "temporal-python", "sdk_version": sdk_version})
     p.until(lambda found: not found.pending_nexus_operations, "DescribeWorkflowExecution", execution=p.execution)
     assert sorted(p.kinds()[4:]) == ["completed", "completed", "failed", "failed"]
     answers = [service.SignalWithStartWorkflowExecutionResponse.FromString(end.result.data) for kind, end in p.events() if kind == "completed"]
     assert sorted(answer.started for answer in answers) == [False, True]
+    assert {end.result.metadata.get("__temporal_system_payload") for kind, end in p.events() if kind == "completed"} == {mark}
     events = p.history(workflow_id="other").history.events
     assert sum(event.HasField("workflow_execution_signaled_event_attributes") for event in events) == 2

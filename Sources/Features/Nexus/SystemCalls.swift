@@ -20,8 +20,11 @@ struct SystemCalls {
                 let timeout = Nanoseconds.milliseconds(UInt64(clamping: task.timeoutMilliseconds))
                 let request = try Self.request(in: start, namespace, router)
                 let target = GroupTarget.shard(namespace, hash: StableHash.workflow(request.workflowID, in: namespace))
-                router.callGroup(target, request, timeout: timeout) {
-                    attempt.finish(Self.outcome($0))
+                CallerSDK.find(of: start, in: namespace, router, timeout: timeout) { [weak router] found in
+                    guard let router, case .success(let sdk) = found else { return attempt.finish(.upstreamTimeout) }
+                    router.callGroup(target, request, timeout: timeout) {
+                        attempt.finish(Self.outcome($0, isMarked: sdk.takesSystemPayloads))
+                    }
                 }
             } catch {
                 attempt.finish(Self.outcome(.failure(error)))
@@ -52,17 +55,17 @@ struct SystemCalls {
         return request
     }
 
-    private static func outcome(_ result: Result<Request.Answer, GRPCStatus>) -> NexusOutcome {
+    private static func outcome(_ result: Result<Request.Answer, GRPCStatus>, isMarked: Bool = true) -> NexusOutcome {
         switch result {
         case .success(let answer):
             let type = "temporal.api.workflowservice.v1.\(SystemEndpoint.operation)Response"
-            // SDKs keep a system payload from the user's codec.
-            let payload = Temporal.Payload(
+            var payload = Temporal.Payload(
                 metadata: [
                     "encoding": Array("binary/protobuf".utf8), "messageType": Array(type.utf8),
-                    "__temporal_system_payload": Array("true".utf8),
                 ],
                 data: answer.encoded())
+            // SDKs keep a system payload from the user's codec.
+            if isMarked { payload.metadata["__temporal_system_payload"] = Array("true".utf8) }
             return NexusOutcome(
                 kind: .completed, content: payload.encoded(), links: answer.signalLink.map { [$0.encoded()] } ?? [])
         case .failure(let status):

@@ -54,10 +54,7 @@ class ArchivingCluster: ClusterOfThree {
 
     func names(endingIn end: String) -> [String] { bucket.names(under: "").filter { $0.hasSuffix(end) } }
 
-    func pass(seconds: UInt64) {
-        let end = world.now + .seconds(seconds)
-        while world.step(until: end) {}
-    }
+    func pass(seconds: UInt64) { letTimePass(.seconds(seconds)) }
 
     func write() { XCTAssertTrue(machines[0].put("key", "\(world.now)")) }
 

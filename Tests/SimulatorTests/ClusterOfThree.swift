@@ -65,6 +65,6 @@ class ClusterOfThree: XCTestCase {
 
     func letTimePass(_ time: Nanoseconds) {
         let end = world.now + time
-        machines[0].pass { world.now >= end }
+        while world.step(until: end) {}
     }
 }

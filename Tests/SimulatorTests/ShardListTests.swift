@@ -118,7 +118,7 @@ final class ShardListTests: ClusterOfShards {
         }
         let ids = try groups.reversed().map { try id("stuck", ownedBy: $0) }
         let runs = try startInTurn(ids)
-        for _ in 0..<2 { letTimePass(.seconds(36)) }
+        letTimePass(.seconds(72))
         let found = try overview()
         XCTAssertEqual(found.verdict, "3 workflows are stuck. 6 runs have failed recently.")
         XCTAssertEqual(found.problems.map(\.workflowID), [ids[0], ""])
@@ -162,7 +162,7 @@ final class ShardListTests: ClusterOfShards {
                 ])
             try complete(pollTask(queue: types[place]))
         }
-        for _ in 0..<2 { letTimePass(.seconds(36)) }
+        letTimePass(.seconds(72))
         let found = try overview()
         XCTAssertEqual(found.verdict, "2 workflows are stuck, for 2 reasons. 2 workflows are in a deadlock.")
         XCTAssertEqual(found.problems.filter { $0.reason == .deadlock }.map(\.runID), parents)

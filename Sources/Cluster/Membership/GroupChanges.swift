@@ -85,9 +85,12 @@ struct GroupChanges {
         guard call.accept(unless: problem(with: wish)) else { return }
         // The entry may be proposed twice, after a change of the leader.
         let requestID = wish.requestID.isEmpty ? node.makeRequestID() : wish.requestID
-        attempt(call, until: patience) { live, refuse in
+        let deadline = patience
+        attempt(call, until: deadline) { live, refuse in
             if let known = state.record(ofRequest: requestID) { return call.respond(response(known)) }
-            let founders = wish.nodeIDs.isEmpty ? pickFounders(live) : wish.nodeIDs
+            // A node that lags for a moment must not cost the group a zone, so the call first waits for the best nodes.
+            let candidates = node.clock.now < deadline ? Set(state.members.map(\.nodeID)) : live
+            let founders = wish.nodeIDs.isEmpty ? pickFounders(candidates) : wish.nodeIDs
             if let obstacle = obstacle(to: wish, founders, live) { return refuse(obstacle) }
             let question = DescribeGroupRequest(movingNamespaces: wish.namespaces, halves: wish.halves)
             cluster.survey.call(question, in: wish.source ?? .firstWorkflows) { result in

@@ -61,7 +61,8 @@ struct ClusterService {
         guard request.refoundsGroup else { return admit(.add(add), call) }
         let refounding = MembershipCommand.refoundGroup(.init(member: add, origin: request.origin))
         if peers.membership.hasJoined(requestID) { return admit(refounding, call) }
-        survey.call(DescribeGroupRequest(), in: request.groupID) { result in
+        survey.describePatiently(request.groupID) { result in
+            guard !call.isCancelled else { return }
             guard case .success(let answer) = result else { return admit(refounding, call) }
             call.fail(
                 .failedPrecondition,

@@ -12,6 +12,8 @@ final class GroupSurvey {
 
     /// A group that does not answer a question about its state within this time is shown without a leader.
     static let timeoutMilliseconds: UInt64 = 2_000
+    /// How often a group whose nodes may still run is asked for its leader before a recovery replaces it.
+    private static let leaderQuestionCountMax = 4
 
     private let node: NodeContext
     private let peers: PeerTable
@@ -43,6 +45,35 @@ final class GroupSurvey {
                 answers[group] = answer
                 if answers.count == groups.count { completion(answers) }
             }
+        }
+    }
+
+    /// Outlasts an election or a short pause of the leader, unless all nodes of the group are known to have ended.
+    func describePatiently(_ group: GroupID, completion: @escaping (Description) -> Void) {
+        var possibleCount = 0
+        for member in peers.membership.state.members(of: group) {
+            guard let address = HostPort(member.address) else { continue }
+            possibleCount += 1
+            let client = NodeClient(
+                environment: node.environment, limits: node.limits.wire, target: address,
+                random: SeededRandom(seed: node.random.next()))
+            client.call(
+                ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self,
+                timeout: .milliseconds(Self.timeoutMilliseconds)
+            ) { result in
+                client.close()
+                if case .failure(let status) = result, status.code == .unavailable { possibleCount -= 1 }
+            }
+        }
+        describe(group, times: Self.leaderQuestionCountMax, while: { possibleCount > 0 }, completion)
+    }
+
+    private func describe(
+        _ group: GroupID, times: Int, while mayRun: @escaping () -> Bool, _ completion: @escaping (Description) -> Void
+    ) {
+        call(DescribeGroupRequest(), in: group) { [self] answer in
+            guard case .failure = answer, times > 1, mayRun() else { return completion(answer) }
+            describe(group, times: times - 1, while: mayRun, completion)
         }
     }
 

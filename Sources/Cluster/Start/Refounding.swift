@@ -36,6 +36,8 @@ package final class Refounding {
         (self.environment, self.limits) = (environment, limits)
         var limits = limits
         limits.client.retryMilliseconds = limits.node.proposalTimeoutMilliseconds
+        // The cluster looks for a leader of the group for several seconds before it answers.
+        limits.client.attemptMilliseconds = 3 * limits.node.proposalTimeoutMilliseconds / 2
         timeout = .milliseconds(3 * limits.node.proposalTimeoutMilliseconds)
         channel = ClusterChannel(peers: peers, environment: environment, limits: limits)
     }

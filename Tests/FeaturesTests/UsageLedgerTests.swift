@@ -61,7 +61,7 @@ final class UsageLedgerTests: XCTestCase {
         func grantedKeys(_ use: LimitUse, shard: Int, sequence: UInt64) -> [UInt64] {
             var usage = ShardUsage(ledger: 1, startedIndex: 1, hashRange: HashRange.parts(2)[shard])
             (usage.sequence, usage.limits) = (sequence, [use])
-            return ledger.take(usage, limits: [limit], byteQuota: 0, now: 0).grant.ceilings.map(\.key)
+            return ledger.take(usage, limits: [limit], now: 0).grant.ceilings.map(\.key)
         }
         let asking = LimitUse(limit: limit.id, wants: [1, 2, 3].map { SlotWant(key: $0, count: 1, priority: 3) })
         let page = LimitUse(limit: limit.id, count: UsageLedger.partialCount, keys: [1], keyCounts: [1])
@@ -80,7 +80,7 @@ final class UsageLedgerTests: XCTestCase {
         let (limit, shards) = (SharedLimit(settings), [Shard(), Shard(), Shard()])
         for (shard, range) in zip(shards, HashRange.parts(3)) { shard.usage.hashRange = range }
         var (ledger, sent) = (UsageLedger(id: 1), [ShardUsage()])
-        func send(_ usage: ShardUsage) -> ShardGrant { ledger.take(usage, limits: [limit], byteQuota: 0, now: 0).grant }
+        func send(_ usage: ShardUsage) -> ShardGrant { ledger.take(usage, limits: [limit], now: 0).grant }
         for step in 0..<20_000 {
             let (shard, isCalm) = (shards[draw(3)], step > 3_000)
             if isCalm, shards.allSatisfy(\.waiting.isEmpty) { return }

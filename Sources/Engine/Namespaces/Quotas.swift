@@ -8,29 +8,43 @@ extension ExecutionCommand.LimitNamespace: RunlessCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try Validation.refuse(for: NamespaceLimit.problem(in: limits))
         let namespace = engine.scope
-        for (name, value) in limits { namespace.record.limits[name] = value == 0 ? nil : value }
-        if !namespace.isSpread {
+        if !namespace.isSpread || limits.isEmpty {
             namespace.record.reportedByteCount = storedByteCount
-        } else if let quota = limits[NamespaceLimit.running.rawValue],
-            namespace.runningCountMax == 0 || quota < namespace.runningCountMax
-        {
+        } else if tightens(.running, of: namespace) || tightens(.storedBytes, of: namespace) {
             namespace.record.quotaEdition = change.index.rawValue
+        } else {
+            namespace.forgetReachedLimits()
         }
+        for (name, value) in limits { namespace.record.limits[name] = value == 0 ? nil : value }
         engine.namespaces.changed.insert(namespace.number)
         if !limits.isEmpty { engine.namespaces.didSetLimits(of: namespace) }
         if !limits.isEmpty { engine.didChangeSettings(of: namespace, change) }
         return .done
     }
+
+    private func tightens(_ quota: NamespaceLimit, of namespace: Namespace) -> Bool {
+        guard let value = limits[quota.rawValue], value > 0 else { return false }
+        return namespace.record[quota] == 0 || value < namespace.record[quota]
+    }
 }
 
 extension Namespace {
     /// Nodes delete expired runs at different times. So entries go by the size that the log has reported, never by `storedByteCount`.
-    package var isFull: Bool { storedByteCountMax > 0 && record.reportedByteCount >= storedByteCountMax }
+    package var isOutOfBytes: Bool { storedByteCountMax > 0 && record.reportedByteCount >= byteCeiling }
 
-    /// This node's figure is on the other side of the quota than the reported one. `Allot` reports that of all shards.
-    package var needsReport: Bool {
-        !isSpread && storedByteCountMax > 0 && (storedByteCount >= storedByteCountMax) != isFull
+    /// The histories of all shards together have reached the quota.
+    package var isFull: Bool { isOutOfBytes && (!isSpread || ceiling(of: SharedLimit(bytesOf: self)).isReached) }
+
+    /// The size of its histories from which on this group refuses starts, if the namespace has a quota of bytes.
+    package var byteCeiling: Int64 { isSpread ? ceiling(of: SharedLimit(bytesOf: self)).count : storedByteCountMax }
+
+    /// What counts for the quota on this node. Nothing tells the size of strays, so they are taken for half of what there was.
+    package var ownByteCount: Int64 {
+        hasStrays ? min(storedByteCount, max((storedByteCount + 1) / 2, record.reportedByteCount)) : storedByteCount
     }
+
+    /// This node's figure is on the other side of the ceiling than the reported one.
+    package var needsReport: Bool { storedByteCountMax > 0 && (ownByteCount >= byteCeiling) != isOutOfBytes }
 
     /// The quota that refuses a new run.
     /// - Parameter isReplacement: a running run ends for the new one.
@@ -54,13 +68,17 @@ extension Namespace {
     }
 
     func refusalOfStart(isReplacement: Bool = false) -> String? {
-        if runningCountMax > 0, isSpread, !isReplacement, !isFull {
-            let quota = SharedLimit(quotaOf: self)
-            do { try ask(for: quota, hasRoom: runningCount < ceiling(of: quota).count) } catch {
-                return ExecutionRejection.awaitedRoom
-            }
+        if isSpread {
+            do { try askForQuotas(isReplacement: isReplacement) } catch { return ExecutionRejection.awaitedRoom }
         }
         return reachedQuota(isReplacement: isReplacement).map(explanation).map { "\($0.cause) \($0.remedy)" }
+    }
+
+    private func askForQuotas(isReplacement: Bool) throws(ExecutionRejection) {
+        if storedByteCountMax > 0 { try ask(for: SharedLimit(bytesOf: self), hasRoom: !isOutOfBytes) }
+        guard runningCountMax > 0, !isReplacement, !isFull else { return }
+        let quota = SharedLimit(quotaOf: self)
+        try ask(for: quota, hasRoom: runningCount < ceiling(of: quota).count)
     }
 
     /// Children and successors never ask, because running workflows have to finish.

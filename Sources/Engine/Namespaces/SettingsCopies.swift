@@ -128,6 +128,7 @@ extension ExecutionCommand.CopySettings: RunlessCommand {
 
     private func copy(_ home: NamespaceRecord, in engine: ExecutionMachine, at milliseconds: Int64) {
         let shard = engine.scope
+        if shard.record.limits != home.limits { shard.forgetReachedLimits() }
         var own = shard.record
         (own.description, own.ownerEmail, own.data) = (home.description, home.ownerEmail, home.data)
         (own.searchAttributes, own.limits) = (home.searchAttributes, home.limits)

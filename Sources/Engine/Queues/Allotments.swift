@@ -1,14 +1,15 @@
 import RaftoralBase
 import RaftoralEngineMessages
 
-/// A limit of a spread namespace, or its quota of running workflows. A shard uses it up to the ceilings that the home has granted.
+/// A limit of a spread namespace, or its quota of running workflows or of bytes. A shard uses it up to the ceilings that the home has granted.
 package struct SharedLimit {
     /// A tightened limit has another id, which voids the old ceilings in each shard as soon as it has the setting.
     package let id: UInt64
     package let count: Int?
     package let countPerKey: Int?
-    /// It is nil for the quota.
+    /// It is nil for a quota.
     package let settings: QueueSettings?
+    package private(set) var countsBytes = false
 
     package init(_ settings: QueueSettings) {
         id = Self.hash(of: settings.name, seed: settings.limitEdition << 8 | UInt64(clamping: settings.kind.rawValue))
@@ -17,6 +18,11 @@ package struct SharedLimit {
 
     init(quotaOf namespace: Namespace) {
         (id, count, countPerKey, settings) = (namespace.record.quotaEdition, namespace.runningCountMax, nil, nil)
+    }
+
+    init(bytesOf namespace: Namespace) {
+        (id, count) = (~namespace.record.quotaEdition, Int(namespace.storedByteCountMax))
+        (countPerKey, settings, countsBytes) = (nil, nil, true)
     }
 
     /// It is never 0, which stands for the whole limit.
@@ -55,6 +61,7 @@ package final class UsageNotes {
 extension Namespace {
     package var sharedLimits: [SharedLimit] {
         (runningCountMax > 0 ? [SharedLimit(quotaOf: self)] : [])
+            + (storedByteCountMax > 0 ? [SharedLimit(bytesOf: self)] : [])
             + record.queues.filter(\.isLimited).map { SharedLimit($0) }
     }
 
@@ -66,6 +73,11 @@ extension Namespace {
         let all = ceilings
         let place = all.partitioningIndex { ($0.limit, $0.key) >= (limit.id, key) }
         return place < all.count && all[place].limit == limit.id && all[place].key == key ? all[place] : SlotCeiling()
+    }
+
+    /// After a change of the quotas, a call waits for the home's answer instead of being refused by the former one.
+    func forgetReachedLimits() {
+        for place in ceilings.indices { record.allotment?.ceilings[place].isReached = false }
     }
 
     /// Whether one more may run. The parameters are those of `SlotCounts.hasRoom`.

@@ -60,6 +60,7 @@ struct Strays {
     func narrow(_ namespace: Namespace, to range: HashRange, _ change: inout Change) {
         let former = namespace.range
         (namespace.record.hashRange, namespace.record.hasStrays) = (range, true)
+        namespace.record.reportedByteCount -= namespace.record.reportedByteCount / 2
         engine.namespaces.changed.insert(namespace.number)
         engine.changedIndex = change.index
         if range.first != former.first { engine.droppedRows.recentEnds.append(namespace.number) }

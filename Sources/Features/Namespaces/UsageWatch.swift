@@ -6,7 +6,8 @@ import RaftoralStorage
 import RaftoralTelemetry
 import RaftoralWorkflows
 
-/// Has the metrics on the usage of namespaces. On the leader, it reports in the log when a namespace crosses its quota of bytes.
+/// Has the metrics on the usage of namespaces. On the leader, it reports in the log when a namespace crosses its quota of bytes,
+/// or a shard its ceiling.
 final class UsageWatch: GroupService {
     /// Namespaces whose usage is in the metrics: those with a quota or a limit first, and then the largest.
     private static let measuredNamespaceCountMax = 500
@@ -26,7 +27,7 @@ final class UsageWatch: GroupService {
         guard reportCount == 0, workflows.group.isLeader else { return }
         for namespace in workflows.engine.namespaces.limited.filter(\.needsReport).prefix(Self.usageReportCountMax) {
             reportCount += 1
-            let report = ExecutionCommand.LimitNamespace(storedByteCount: namespace.storedByteCount)
+            let report = ExecutionCommand.LimitNamespace(storedByteCount: namespace.ownByteCount)
             workflows.group.propose(.limitNamespace(report), in: namespace.name) { [self] _ in reportCount -= 1 }
         }
     }
@@ -34,7 +35,7 @@ final class UsageWatch: GroupService {
     func reconcile(now: Nanoseconds) {
         let (group, engine) = (workflows.group, workflows.engine)
         guard let due = storeAt, now >= due, group.isLeader, engine.cache.changedCount > 0,
-            engine.namespaces.limited.contains(where: \.isFull)
+            engine.namespaces.limited.contains(where: \.isOutOfBytes)
         else { return }
         storeAt = nil
         group.readStore(after: engine.changedIndex, until: nil) { _ throws(StorageError) in

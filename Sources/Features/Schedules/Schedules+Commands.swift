@@ -169,7 +169,7 @@ extension Schedules: Scheduler {
                 .init(toStart: result), ofActionAt: place, run, idByteCountMax: room, at: now, rules)
             // A renamed trigger stays in the buffer.
             rests = !isTaken || rests && schedule.progress.buffer.count == count
-        case .cancel where entry.namespace.isFull, .terminate where entry.namespace.isFull:
+        case .cancel where entry.namespace.isOutOfBytes, .terminate where entry.namespace.isOutOfBytes:
             // The quota would refuse the run for which this one has to end.
             rests = true
         case .cancel(let run):

@@ -688,7 +688,7 @@ const ProtobufCMessageDescriptor raftoral__engine__allot__descriptor =
   (ProtobufCMessageInit) raftoral__engine__allot__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__shard_usage__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__engine__shard_usage__field_descriptors[10] =
 {
   {
     "ledger",
@@ -799,18 +799,6 @@ static const ProtobufCFieldDescriptor raftoral__engine__shard_usage__field_descr
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "has_strays",
-    10,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_BOOL,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__ShardUsage, has_strays),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
     "log_milliseconds",
     11,
     PROTOBUF_C_LABEL_NONE,
@@ -826,20 +814,20 @@ static const ProtobufCFieldDescriptor raftoral__engine__shard_usage__field_descr
 static const unsigned raftoral__engine__shard_usage__field_indices_by_name[] = {
   6,   /* field[6] = ceilings */
   7,   /* field[7] = handovers */
-  9,   /* field[9] = has_strays */
   3,   /* field[3] = hash_range */
   4,   /* field[4] = known_index */
   0,   /* field[0] = ledger */
   5,   /* field[5] = limits */
-  10,   /* field[10] = log_milliseconds */
+  9,   /* field[9] = log_milliseconds */
   2,   /* field[2] = sequence */
   1,   /* field[1] = started_index */
   8,   /* field[8] = stored_byte_count */
 };
-static const ProtobufCIntRange raftoral__engine__shard_usage__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__shard_usage__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 11, 9 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__shard_usage__descriptor =
 {
@@ -849,10 +837,10 @@ const ProtobufCMessageDescriptor raftoral__engine__shard_usage__descriptor =
   "Raftoral__Engine__ShardUsage",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ShardUsage),
-  11,
+  10,
   raftoral__engine__shard_usage__field_descriptors,
   raftoral__engine__shard_usage__field_indices_by_name,
-  1,  raftoral__engine__shard_usage__number_ranges,
+  2,  raftoral__engine__shard_usage__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__shard_usage__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -1023,7 +1011,7 @@ const ProtobufCMessageDescriptor raftoral__engine__slot_want__descriptor =
   (ProtobufCMessageInit) raftoral__engine__slot_want__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__shard_grant__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__engine__shard_grant__field_descriptors[7] =
 {
   {
     "ledger",
@@ -1109,18 +1097,6 @@ static const ProtobufCFieldDescriptor raftoral__engine__shard_grant__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
-  {
-    "stored_byte_count",
-    8,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_INT64,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__ShardGrant, stored_byte_count),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
 };
 static const unsigned raftoral__engine__shard_grant__field_indices_by_name[] = {
   3,   /* field[3] = ceilings */
@@ -1130,12 +1106,11 @@ static const unsigned raftoral__engine__shard_grant__field_indices_by_name[] = {
   0,   /* field[0] = ledger */
   2,   /* field[2] = log_milliseconds */
   6,   /* field[6] = release_count */
-  7,   /* field[7] = stored_byte_count */
 };
 static const ProtobufCIntRange raftoral__engine__shard_grant__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__shard_grant__descriptor =
 {
@@ -1145,7 +1120,7 @@ const ProtobufCMessageDescriptor raftoral__engine__shard_grant__descriptor =
   "Raftoral__Engine__ShardGrant",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ShardGrant),
-  8,
+  7,
   raftoral__engine__shard_grant__field_descriptors,
   raftoral__engine__shard_grant__field_indices_by_name,
   1,  raftoral__engine__shard_grant__number_ranges,

@@ -6905,7 +6905,7 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__limits_entr
   (ProtobufCMessageInit) raftoral__engine__namespace_record__limits_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[25] =
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[26] =
 {
   {
     "number",
@@ -7207,6 +7207,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "may_lack_limits",
+    362,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, may_lack_limits),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__namespace_record__field_indices_by_name[] = {
   24,   /* field[24] = allotment */
@@ -7223,6 +7235,7 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   2,   /* field[2] = id */
   13,   /* field[13] = journal */
   11,   /* field[11] = limits */
+  25,   /* field[25] = may_lack_limits */
   1,   /* field[1] = name */
   0,   /* field[0] = number */
   5,   /* field[5] = owner_email */
@@ -7245,7 +7258,7 @@ static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges
   { 220, 18 },
   { 330, 19 },
   { 360, 23 },
-  { 0, 25 }
+  { 0, 26 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor =
 {
@@ -7255,7 +7268,7 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor 
   "Raftoral__Engine__NamespaceRecord",
   "raftoral.engine",
   sizeof(Raftoral__Engine__NamespaceRecord),
-  25,
+  26,
   raftoral__engine__namespace_record__field_descriptors,
   raftoral__engine__namespace_record__field_indices_by_name,
   8,  raftoral__engine__namespace_record__number_ranges,

@@ -180,7 +180,7 @@ extension ExecutionCommand {
         public var hashRange: HashRange
         public var ceilings: [SlotCeiling]
         public var endedHandovers: [SlotHandover]
-        /// Of all shards.
+        /// Of this shard.
         public var storedByteCount: Int64
 
         public init(changedIndex: LogIndex = 0, hashRange: HashRange = 0, ceilings: [SlotCeiling] = [], endedHandovers: [SlotHandover] = [], storedByteCount: Int64 = 0) {
@@ -229,10 +229,9 @@ public struct ShardUsage: ComparedByEncoding {
     public var ceilings: [SlotCeiling]
     public var handovers: [SlotHandover]
     public var storedByteCount: Int64
-    public var hasStrays: Bool
     public var logMilliseconds: Int64
 
-    public init(ledger: UInt64 = 0, startedIndex: LogIndex = 0, sequence: UInt64 = 0, hashRange: HashRange = 0, knownIndex: LogIndex = 0, limits: [LimitUse] = [], ceilings: [SlotCeiling] = [], handovers: [SlotHandover] = [], storedByteCount: Int64 = 0, hasStrays: Bool = false, logMilliseconds: Int64 = 0) {
+    public init(ledger: UInt64 = 0, startedIndex: LogIndex = 0, sequence: UInt64 = 0, hashRange: HashRange = 0, knownIndex: LogIndex = 0, limits: [LimitUse] = [], ceilings: [SlotCeiling] = [], handovers: [SlotHandover] = [], storedByteCount: Int64 = 0, logMilliseconds: Int64 = 0) {
         self.ledger = ledger
         self.startedIndex = startedIndex
         self.sequence = sequence
@@ -242,7 +241,6 @@ public struct ShardUsage: ComparedByEncoding {
         self.ceilings = ceilings
         self.handovers = handovers
         self.storedByteCount = storedByteCount
-        self.hasStrays = hasStrays
         self.logMilliseconds = logMilliseconds
     }
 }
@@ -271,14 +269,12 @@ extension ShardUsage: ProtobufMessage {
             ceilings: try FieldReader.list(raw.pointee.n_ceilings, raw.pointee.ceilings) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ShardUsage.ceilings") },
             handovers: try FieldReader.list(raw.pointee.n_handovers, raw.pointee.handovers) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ShardUsage.handovers") },
             storedByteCount: raw.pointee.stored_byte_count,
-            hasStrays: raw.pointee.has_strays != 0,
             logMilliseconds: raw.pointee.log_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.logMilliseconds != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.logMilliseconds)) }
-        if self.hasStrays { writer.varint(10, self.hasStrays ? 1 : 0) }
         if self.storedByteCount != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.storedByteCount)) }
         for element in self.handovers.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(8, since: mark) } }
         for element in self.ceilings.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(7, since: mark) } }
@@ -293,6 +289,7 @@ extension ShardUsage: ProtobufMessage {
 
 public struct LimitUse: ComparedByEncoding {
     public var limit: UInt64
+    /// 0 for the quota of bytes.
     public var count: Int64
     /// Those whose counts differ from the last report of the series.
     public var keys: [UInt64]
@@ -397,10 +394,8 @@ public struct ShardGrant: ComparedByEncoding {
     public var fullKeys: [SlotCeiling]
     /// Rises when the count of a key falls in any shard.
     public var releaseCount: UInt64
-    /// Of all shards; -1: it is not known.
-    public var storedByteCount: Int64
 
-    public init(ledger: UInt64 = 0, isAccepted: Bool = false, logMilliseconds: Int64 = 0, ceilings: [SlotCeiling] = [], endedHandovers: [SlotHandover] = [], fullKeys: [SlotCeiling] = [], releaseCount: UInt64 = 0, storedByteCount: Int64 = 0) {
+    public init(ledger: UInt64 = 0, isAccepted: Bool = false, logMilliseconds: Int64 = 0, ceilings: [SlotCeiling] = [], endedHandovers: [SlotHandover] = [], fullKeys: [SlotCeiling] = [], releaseCount: UInt64 = 0) {
         self.ledger = ledger
         self.isAccepted = isAccepted
         self.logMilliseconds = logMilliseconds
@@ -408,7 +403,6 @@ public struct ShardGrant: ComparedByEncoding {
         self.endedHandovers = endedHandovers
         self.fullKeys = fullKeys
         self.releaseCount = releaseCount
-        self.storedByteCount = storedByteCount
     }
 }
 
@@ -433,13 +427,11 @@ extension ShardGrant: ProtobufMessage {
             ceilings: try FieldReader.list(raw.pointee.n_ceilings, raw.pointee.ceilings) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ShardGrant.ceilings") },
             endedHandovers: try FieldReader.list(raw.pointee.n_ended_handovers, raw.pointee.ended_handovers) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ShardGrant.ended_handovers") },
             fullKeys: try FieldReader.list(raw.pointee.n_full_keys, raw.pointee.full_keys) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ShardGrant.full_keys") },
-            releaseCount: raw.pointee.release_count,
-            storedByteCount: raw.pointee.stored_byte_count)
+            releaseCount: raw.pointee.release_count)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
-        if self.storedByteCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.storedByteCount)) }
         if self.releaseCount != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.releaseCount)) }
         for element in self.fullKeys.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
         for element in self.endedHandovers.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }

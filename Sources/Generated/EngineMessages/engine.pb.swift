@@ -1220,11 +1220,13 @@ public struct NamespaceRecord: ComparedByEncoding {
     public var coldBox: Optional<ColdBox>
     /// The quotas and limits that an admin has set, by their names.
     public var limits: [String: Int64]
-    /// As `QueueSettings.limit_edition`, for the quota of running workflows.
+    /// As `QueueSettings.limit_edition`, for the quotas that shards share.
     public var quotaEdition: UInt64
     /// Of this shard alone.
     public var allotment: Optional<Allotment>
-    /// Of its histories, when they last crossed the quota or a limit was set.
+    /// This shard was recovered, and has taken no `CopySettings` since.
+    public var mayLackLimits: Bool
+    /// Of its histories, when they last crossed the quota or a shard's ceiling, or that was set.
     public var reportedByteCount: Int64
     /// Not 0: a stub in group 1. The namespace went to this group, and may have moved on.
     public var groupID: GroupID
@@ -1233,7 +1235,7 @@ public struct NamespaceRecord: ComparedByEncoding {
     /// The store still has runs outside the range.
     public var hasStrays: Bool
 
-    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, stubTask: StubTask = .nothing, shardGroupIDs: [GroupID] = [], awaitedGroupIDs: [GroupID] = [], settingsRevision: Int64 = 0, copyCount: UInt64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], quotaEdition: UInt64 = 0, allotment: Allotment? = nil, reportedByteCount: Int64 = 0, groupID: GroupID = 0, hashRange: HashRange = 0, hasStrays: Bool = false) {
+    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, stubTask: StubTask = .nothing, shardGroupIDs: [GroupID] = [], awaitedGroupIDs: [GroupID] = [], settingsRevision: Int64 = 0, copyCount: UInt64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], quotaEdition: UInt64 = 0, allotment: Allotment? = nil, mayLackLimits: Bool = false, reportedByteCount: Int64 = 0, groupID: GroupID = 0, hashRange: HashRange = 0, hasStrays: Bool = false) {
         self.number = number
         self.name = name
         self.id = id
@@ -1255,6 +1257,7 @@ public struct NamespaceRecord: ComparedByEncoding {
         self.limits = limits
         self.quotaEdition = quotaEdition
         self.allotment = allotment
+        self.mayLackLimits = mayLackLimits
         self.reportedByteCount = reportedByteCount
         self.groupID = groupID
         self.hashRange = hashRange
@@ -1304,6 +1307,7 @@ extension NamespaceRecord: ProtobufMessage {
             limits: try FieldReader.map(raw.pointee.n_limits, raw.pointee.limits) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.limits"), entry.pointee.value) },
             quotaEdition: raw.pointee.quota_edition,
             allotment: try FieldReader.message(raw.pointee.allotment),
+            mayLackLimits: raw.pointee.may_lack_limits != 0,
             reportedByteCount: raw.pointee.reported_byte_count,
             groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.engine.NamespaceRecord.group_id"),
             hashRange: HashRange(rawValue: raw.pointee.hash_range),
@@ -1312,6 +1316,7 @@ extension NamespaceRecord: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.mayLackLimits { writer.varint(362, self.mayLackLimits ? 1 : 0) }
         if let value = self.allotment { do { let mark = writer.count; value.write(to: &writer); writer.header(361, since: mark) } }
         if self.quotaEdition != 0 { writer.varint(360, UInt64(truncatingIfNeeded: self.quotaEdition)) }
         if self.copyCount != 0 { writer.varint(333, UInt64(truncatingIfNeeded: self.copyCount)) }

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngine
 import RaftoralEngineMessages
 
 /// What the home knows of one limit in one shard. The key 0 stands for the whole limit.
@@ -109,12 +110,15 @@ struct LimitDivision {
         return Int64(max(0, min(target, limit(key) - others)))
     }
 
-    /// - Parameter isAsked: calls need to know whether the whole limit is reached, even if none waits now.
-    func ceilings(of shard: Int, limit id: UInt64, isAsked: Bool) -> [SlotCeiling] {
+    func ceilings(of shard: Int, limit: SharedLimit) -> [SlotCeiling] {
+        // Calls need to know whether a quota is reached, even if none waits now.
+        let (id, isAsked) = (limit.id, limit.settings == nil)
         let asked = Set(holdings[shard].wants.filter { $0.priority == 0 }.map(\.key))
         var all: [SlotCeiling] = []
         if count != nil {
-            let count = ceiling(targets[shard], of: shard, 0)
+            var count = ceiling(targets[shard], of: shard, 0)
+            // Histories keep growing at the quota. A ceiling that followed them would take an entry for each report.
+            if limit.countsBytes, count <= holdings[shard].used(0) { count = 0 }
             all.append(.init(limit: id, count: count, isReached: (isAsked || !asked.isEmpty) && isReached(0)))
         }
         for key in asked.union(granted[shard].keys).ordered() where key != 0 && countPerKey != nil {

@@ -74,8 +74,7 @@ final class LimitSharing: EffectJob {
         let ledger = ledgers[number] ?? UsageLedger(id: group.node.makeSecretWord())
         ledgers[number] = ledger
         let limits = namespace.sharedLimits
-        var (grant, prompts) = ledger.take(
-            usage, limits: limits, byteQuota: namespace.record[.storedBytes], now: dispatcher.now)
+        var (grant, prompts) = ledger.take(usage, limits: limits, now: dispatcher.now)
         if dispatcher.engine.injectedBugs.limitsEachShard {
             grant.ceilings = limits.ordered { $0.id < $1.id }.map { .init(limit: $0.id, count: Int64($0.count ?? 0)) }
             prompts = []

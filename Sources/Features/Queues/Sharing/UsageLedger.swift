@@ -9,6 +9,8 @@ final class UsageLedger {
     private static let silenceMillisecondsMax: UInt64 = 3_000
     /// Replaces the count of a limit in a report if further keys follow.
     static let partialCount: Int64 = -1
+    /// No quota is higher, and the sum over all shards cannot overflow.
+    private static let largestCount = 1 << 50
 
     private final class Account {
         /// The last report, without its limits.
@@ -23,12 +25,11 @@ final class UsageLedger {
     private var accounts: [Account] = []
     private var logMilliseconds: Int64 = 0
     private var releaseCount: UInt64 = 0
-    private var wasFull: Bool?
 
     init(id: UInt64) { self.id = max(1, id) }
 
     /// Returns the answer, and the first hashes of the other shards for which there is news.
-    func take(_ usage: ShardUsage, limits: [SharedLimit], byteQuota: Int64, now: Nanoseconds) -> (
+    func take(_ usage: ShardUsage, limits: [SharedLimit], now: Nanoseconds) -> (
         grant: ShardGrant, prompts: [UInt64]
     ) {
         guard let own = place(for: usage) else { return (ShardGrant(ledger: id), []) }
@@ -37,7 +38,7 @@ final class UsageLedger {
         logMilliseconds = max(logMilliseconds, usage.logMilliseconds)
         var grant = ShardGrant(
             ledger: id, isAccepted: true, logMilliseconds: logMilliseconds, ceilings: usage.ceilings,
-            releaseCount: releaseCount, storedByteCount: -1)
+            releaseCount: releaseCount)
         guard hasAllShards else { return (grant, []) }
         var (ceilings, undivided): ([[SlotCeiling]], Set<UInt64>) = (accounts.map { _ in [] }, [])
         for limit in limits.ordered(by: { $0.id < $1.id }) {
@@ -49,7 +50,7 @@ final class UsageLedger {
                 continue
             }
             for shard in accounts.indices {
-                ceilings[shard] += division.ceilings(of: shard, limit: limit.id, isAsked: limit.settings == nil)
+                ceilings[shard] += division.ceilings(of: shard, limit: limit)
             }
             grant.fullKeys += division.fullKeys(of: own).map { SlotCeiling(limit: limit.id, key: $0) }
         }
@@ -57,12 +58,9 @@ final class UsageLedger {
         let ended = accounts.map { $0.usage.handovers.filter { !undivided.contains($0.type) && hasHeard(of: $0) } }
         (grant.ceilings, grant.endedHandovers) = (ceilings[own], ended[own])
         for offer in grant.ceilings { accounts[own].holdings[offer.limit]?.offers[offer.key] = Int(offer.count) }
-        grant.storedByteCount = storedByteCount(quota: byteQuota) ?? -1
-        let isFull = byteQuota > 0 && grant.storedByteCount >= byteQuota
-        defer { wasFull = isFull }
         let prompted = accounts.indices.filter {
             $0 != own && !accounts[$0].isPrompted
-                && (ceilings[$0] != accounts[$0].usage.ceilings || !ended[$0].isEmpty || isFull != wasFull)
+                && (ceilings[$0] != accounts[$0].usage.ceilings || !ended[$0].isEmpty)
         }
         for shard in prompted { accounts[shard].isPrompted = true }
         return (grant, prompted.map { accounts[$0].usage.hashRange.first })
@@ -89,7 +87,7 @@ final class UsageLedger {
     }
 
     private func record(_ usage: ShardUsage, in account: Account, _ limits: [SharedLimit]) {
-        func count(_ value: some BinaryInteger) -> Int { Int(UInt32(clamping: value)) }
+        func count(_ value: some BinaryInteger) -> Int { max(0, min(Int(clamping: value), Self.largestCount)) }
         var holdings: [UInt64: Holding] = [:]
         for use in usage.limits {
             var counts = account.holdings.removeValue(forKey: use.limit)?.counts ?? [:]
@@ -101,6 +99,7 @@ final class UsageLedger {
             holdings[use.limit] = Holding(range: usage.hashRange, counts: counts, wants: use.wants)
             holdings[use.limit]?.isPartial = use.count == Self.partialCount
         }
+        for limit in limits where limit.countsBytes { holdings[limit.id]?.counts[0] = count(usage.storedByteCount) }
         for ceiling in usage.ceilings { holdings[ceiling.limit]?.ceilings[ceiling.key] = count(ceiling.count) }
         let handovers = Dictionary(grouping: usage.handovers, by: \.type)
         for limit in limits where !handovers.isEmpty {
@@ -134,16 +133,6 @@ final class UsageLedger {
         accounts.contains {
             $0.usage.hashRange.contains(handover.receiverHash) && $0.usage.knownIndex >= handover.knownIndex
         }
-    }
-
-    /// Strays count twice. Nil: the sum may be on either side of the quota because of them.
-    private func storedByteCount(quota: Int64) -> Int64? {
-        var (sum, doubt): (Int64, Int64) = (0, 0)
-        for usage in accounts.map(\.usage) {
-            sum &+= usage.storedByteCount
-            if usage.hasStrays { doubt &+= usage.storedByteCount / 2 }
-        }
-        return sum >= quota && sum &- doubt < quota ? nil : sum
     }
 }
 

@@ -75,9 +75,15 @@ final class UsageReporter {
     }
 
     private func hasNews(_ usage: ShardUsage) -> Bool {
-        let quota = namespace.record[.storedBytes]
-        return usage.limits != last.limits || usage.ceilings != last.ceilings || usage.handovers != last.handovers
-            || quota > 0 && abs(usage.storedByteCount - last.storedByteCount) > quota / 1_000
+        usage.limits != last.limits || usage.ceilings != last.ceilings || usage.handovers != last.handovers
+            || isNews(byteCount: usage.storedByteCount)
+    }
+
+    /// Nearly every entry adds bytes, so reports become frequent only near the ceiling.
+    private func isNews(byteCount: Int64) -> Bool {
+        guard namespace.record[.storedBytes] > 0 else { return false }
+        let growth = byteCount - last.storedByteCount
+        return namespace.isFull ? growth < 0 : abs(growth) > max(0, namespace.byteCeiling - byteCount) / 4
     }
 
     private func pause(_ milliseconds: UInt64) {
@@ -120,15 +126,11 @@ final class UsageReporter {
                 hasReleases: grant.releaseCount != releaseCount)
         }
         releaseCount = grant.releaseCount
-        let quota = namespace.record[.storedBytes]
-        let byteCount = grant.storedByteCount < 0 ? namespace.record.reportedByteCount : grant.storedByteCount
-        guard
-            grant.ceilings != namespace.ceilings || !grant.endedHandovers.isEmpty
-                || quota > 0 && (byteCount >= quota) != namespace.isFull
+        guard grant.ceilings != namespace.ceilings || !grant.endedHandovers.isEmpty
         else { return pause(Self.pauseMilliseconds) }
         let command = ExecutionCommand.Allot(
             changedIndex: changedIndex, hashRange: range, ceilings: grant.ceilings,
-            endedHandovers: grant.endedHandovers, storedByteCount: byteCount)
+            endedHandovers: grant.endedHandovers, storedByteCount: namespace.ownByteCount)
         // A restore must not find a slot here that another shard has released only later.
         guard group.milliseconds < grant.logMilliseconds else { return propose(command) {} }
         group.reach(grant.logMilliseconds) { [self] result in
@@ -142,11 +144,12 @@ final class UsageReporter {
         var usage = header
         (usage.knownIndex, usage.logMilliseconds) = (group.appliedIndex, dispatcher.engine.newestMilliseconds)
         (usage.ceilings, usage.handovers) = (namespace.ceilings, namespace.handovers)
-        (usage.storedByteCount, usage.hasStrays) = (namespace.storedByteCount, namespace.hasStrays)
+        usage.storedByteCount = namespace.ownByteCount
         let limits = namespace.sharedLimits.filter { $0.settings?.countingIndex ?? 0 == 0 }
         let (keys, wants) = (takeKeys(of: limits), wants(of: limits))
         usage.limits = limits.map { limit in
-            var use = LimitUse(limit: limit.id, count: Int64(namespace.runningCount), wants: wants[limit.id] ?? [])
+            let count = limit.countsBytes ? 0 : namespace.runningCount
+            var use = LimitUse(limit: limit.id, count: Int64(count), wants: wants[limit.id] ?? [])
             guard let settings = limit.settings else { return use }
             let whole = SlotCounts.Name(isOfRuns: settings.kind == .admission, queue: settings.name)
             use.count = Int64(namespace.slotCounts[whole])

@@ -105,7 +105,7 @@ struct  Raftoral__Engine__Allot
   size_t n_ended_handovers;
   Raftoral__Engine__SlotHandover **ended_handovers;
   /*
-   * of all shards
+   * of this shard
    */
   int64_t stored_byte_count;
 };
@@ -138,18 +138,20 @@ struct  Raftoral__Engine__ShardUsage
   size_t n_handovers;
   Raftoral__Engine__SlotHandover **handovers;
   int64_t stored_byte_count;
-  protobuf_c_boolean has_strays;
   int64_t log_milliseconds;
 };
 #define RAFTORAL__ENGINE__SHARD_USAGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__shard_usage__descriptor) \
-    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0 }
 
 
 struct  Raftoral__Engine__LimitUse
 {
   ProtobufCMessage base;
   uint64_t limit;
+  /*
+   * 0 for the quota of bytes
+   */
   int64_t count;
   /*
    * those whose counts differ from the last report of the series
@@ -207,14 +209,10 @@ struct  Raftoral__Engine__ShardGrant
    * rises when the count of a key falls in any shard
    */
   uint64_t release_count;
-  /*
-   * of all shards; -1: it is not known
-   */
-  int64_t stored_byte_count;
 };
 #define RAFTORAL__ENGINE__SHARD_GRANT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__shard_grant__descriptor) \
-    , 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0 }
+    , 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0 }
 
 
 /* Raftoral__Engine__Allotment methods */

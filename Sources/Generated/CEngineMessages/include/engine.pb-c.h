@@ -1007,7 +1007,7 @@ struct  Raftoral__Engine__NamespaceRecord
   size_t n_limits;
   Raftoral__Engine__NamespaceRecord__LimitsEntry **limits;
   /*
-   * as `QueueSettings.limit_edition`, for the quota of running workflows
+   * as `QueueSettings.limit_edition`, for the quotas that shards share
    */
   uint64_t quota_edition;
   /*
@@ -1015,7 +1015,11 @@ struct  Raftoral__Engine__NamespaceRecord
    */
   Raftoral__Engine__Allotment *allotment;
   /*
-   * of its histories, when they last crossed the quota or a limit was set
+   * this shard was recovered, and has taken no `CopySettings` since
+   */
+  protobuf_c_boolean may_lack_limits;
+  /*
+   * of its histories, when they last crossed the quota or a shard's ceiling, or that was set
    */
   int64_t reported_byte_count;
   /*
@@ -1037,7 +1041,7 @@ struct  Raftoral__Engine__NamespaceRecord
 };
 #define RAFTORAL__ENGINE__NAMESPACE_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__namespace_record__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_NOTHING, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL, 0, 0, 0, 0, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, RAFTORAL__ENGINE__STUB_TASK__STUB_TASK_NOTHING, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL, 0, 0, 0, 0, 0, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
 
 
 /*

@@ -65,6 +65,7 @@ package struct Deliveries {
     }
 
     private func mustWait(_ message: OutgoingMessage, of sender: Execution) -> Bool {
+        if case .startChild = message.content { return engine.scope.awaitsLimits }
         guard case .signal(let signal) = message.content else { return false }
         return mustWait(signal, of: sender.asSender(of: message))
     }

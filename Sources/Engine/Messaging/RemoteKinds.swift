@@ -49,7 +49,7 @@ extension Deliveries {
     /// The receiver's half, which runs once. Nil: the message has to wait, and has changed nothing.
     func act(on remote: RemoteMessage, _ change: inout Change) -> MessageAnswer? {
         switch remote.message.content {
-        case .startChild(let child): return start(child, remote, &change)
+        case .startChild(let child): return engine.scope.awaitsLimits ? nil : start(child, remote, &change)
         case .signal(let signal):
             return mustWait(signal, of: remote.sender) ? nil : deliver(signal, from: remote.sender, &change)
         case .cancel(let cancel): return deliver(cancel, from: remote.sender, &change)

@@ -75,6 +75,7 @@ extension Namespace {
     }
 
     private func askForQuotas(isReplacement: Bool) throws(ExecutionRejection) {
+        if awaitsLimits { throw .awaitsRoom }
         if storedByteCountMax > 0 { try ask(for: SharedLimit(bytesOf: self), hasRoom: !isOutOfBytes) }
         guard runningCountMax > 0, !isReplacement, !isFull else { return }
         let quota = SharedLimit(quotaOf: self)

@@ -17,6 +17,13 @@ extension ExecutionMachine {
         namespace.record.settingsRevision = namespace.isHome ? min(revision, ~revision) : Namespace.unknownRevision
         namespaces.changed.insert(namespace.number)
     }
+
+    /// The entries that a recovery has lost may have given up ceilings, or added limits.
+    func doubtLimits(of namespace: Namespace) {
+        namespace.record.allotment?.ceilings = []
+        namespace.record.mayLackLimits = true
+        namespaces.changed.insert(namespace.number)
+    }
 }
 
 extension Namespace {
@@ -27,6 +34,9 @@ extension Namespace {
 
     /// This home was recovered, and has yet to take the newest settings that a shard has.
     package var awaitsSettings: Bool { isSpread && isHome && record.settingsRevision < 0 }
+
+    /// This shard was recovered, and begins no workflow and no activity until it has compared its settings.
+    package var awaitsLimits: Bool { record.mayLackLimits && isSpread }
 
     /// The record without what each shard has for itself.
     private var sharedRecord: NamespaceRecord {
@@ -116,6 +126,8 @@ extension ExecutionCommand.CopySettings: RunlessCommand {
         for name in deletedDeployments { engine.keep(nil, as: name, in: shard, &change) }
         for deployment in deployments { copy(deployment, in: engine, &change) }
         shard.record.copyCount &+= 1
+        // Even a partial copy has the limits.
+        shard.record.mayLackLimits = false
         if isPartial {
             engine.doubtSettings(of: shard)
         } else {

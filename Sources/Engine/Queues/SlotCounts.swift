@@ -102,6 +102,7 @@ extension SlotPart {
         let slot = Slot(
             queue: activity.attributes.taskQueue.name, key: run.priority(activity.attributes.priority).fairnessKey.text)
         guard let settings = namespace.settings(.activity, slot.queue), settings.isLimited else {
+            if namespace.awaitsLimits { throw .awaitsRoom }
             return namespace.slotCounts.isFull ? nil : slot
         }
         guard namespace.hasRoom(settings, for: slot) else {

@@ -13,8 +13,9 @@ package enum LostShards {
         var change = engine.makeChange(
             ApplyContext(group: owner, index: index, timeMilliseconds: engine.newestMilliseconds))
         for record in records.ordered(by: { $0.number < $1.number }) {
-            if let home = namespaces[held: record.number], home.isHome, home.isSpread || !record.hashRange.isWhole {
-                engine.doubtSettings(of: home)
+            if let shard = namespaces[held: record.number], shard.isSpread || !record.hashRange.isWhole {
+                if shard.isHome { engine.doubtSettings(of: shard) }
+                engine.doubtLimits(of: shard)
             }
             if record.number == 0 {
                 // An empty state has the whole of `default`.
@@ -29,6 +30,7 @@ package enum LostShards {
             }
             guard let shard = namespaces[number: record.number] else { continue }
             engine.doubtSettings(of: shard)
+            engine.doubtLimits(of: shard)
             if owner == .firstWorkflows { namespaces.stubs.put(record.stub(in: owner)) }
         }
     }

@@ -154,6 +154,7 @@ struct Splits {
         for record in end.namespaces where halved.contains(record.number) {
             guard let namespace = namespaces[number: record.number] else { continue }
             engine.doubtSettings(of: namespace)
+            engine.doubtLimits(of: namespace)
             if group == .firstWorkflows { namespaces.stubs.didGiveUp(record.hashRange, of: record, to: end.plan) }
         }
         giveUp(end.namespaces.filter { !halved.contains($0.number) }, to: end.plan, &change)

@@ -26,7 +26,9 @@ final class SettingsCopier {
             }
         }
         guard let shard = workflows.engine.namespaces[name] else { return call.failAsMoved() }
-        guard !shard.isHome, shard.record.settingsRevision != request.revision else { return report() }
+        guard !shard.isHome, shard.record.settingsRevision != request.revision || shard.awaitsLimits else {
+            return report()
+        }
         let isCopying = waiters[shard.number] != nil
         waiters[shard.number, default: []].append { $0.map(call.fail) ?? report() }
         if !isCopying { serveWaiters(of: shard.number) }
@@ -57,7 +59,9 @@ final class SettingsCopier {
             guard changes.revision >= 0 else {
                 return completion(GRPCStatus(.unavailable, "the first shard of '\(own.name)' is being recovered"))
             }
-            guard changes != .init(id: changes.id, revision: own.settingsRevision) else { return completion(nil) }
+            guard changes != .init(id: changes.id, revision: own.settingsRevision) || own.mayLackLimits else {
+                return completion(nil)
+            }
             changes.copyCount = own.copyCount
             workflows.group.propose(.copySettings(changes), in: own.name) { [self, changes] result in
                 switch result {

@@ -10,18 +10,23 @@ import RaftoralWorkflows
 
 /// On the leader of a home: tells the shards the revision of its settings. So a shard gets a change whose call has ended early, or
 /// that it has lost in a recovery. A shard that has the revision adds no log entry.
+///
+/// On the leader of any recovered shard, it bounds the wait for the settings.
 final class SettingsKeeper: GroupService {
     /// Spread namespaces whose shards the leader of their home compares at the same time.
     private static let comparedNamespaceCountMax = 32
     private static let scanIntervalMilliseconds: UInt64 = 1_000
     /// Only a recovery makes an equal copy differ.
     private static let comparisonIntervalMilliseconds: UInt64 = 5_000
+    /// How long a recovered shard holds back new workflows and activities while it cannot learn which limits its namespace has.
+    private static let limitWaitMillisecondsMax: UInt64 = 10_000
 
     private weak var workflows: Workflows?
     private var told: [Namespace.Number: (revision: Int64, dueAt: Nanoseconds)] = [:]
     private var openCount = 0
     private var scanAt: Nanoseconds = 0
     private var changeCount = 0
+    private var waitEndsAt: Nanoseconds?
 
     init(_ workflows: Workflows) { self.workflows = workflows }
 
@@ -30,6 +35,7 @@ final class SettingsKeeper: GroupService {
         let (now, namespaces) = (workflows.node.clock.now, workflows.engine.namespaces)
         guard now >= scanAt || changeCount != namespaces.settingsChangeCount else { return }
         (scanAt, changeCount) = (now + .milliseconds(Self.scanIntervalMilliseconds), namespaces.settingsChangeCount)
+        endLongWaits(now: now, workflows)
         told = told.filter { namespaces[number: $0.key]?.record.settingsRevision == $0.value.revision }
         let dueAt = { (home: Namespace) in self.told[home.number]?.dueAt ?? 0 }
         let due = namespaces.all.filter { $0.isSpread && $0.isHome && dueAt($0) <= now }.ordered {
@@ -37,6 +43,24 @@ final class SettingsKeeper: GroupService {
         }
         for home in due.prefix(Self.comparedNamespaceCountMax - openCount) {
             if home.awaitsSettings { recover(home, workflows) } else { tell(home.record, workflows) }
+        }
+    }
+
+    /// Most namespaces have lost no limit, so another group that is down must not stop them for good.
+    private func endLongWaits(now: Nanoseconds, _ workflows: Workflows) {
+        let waiting = workflows.engine.namespaces.all.filter(\.awaitsLimits)
+        waitEndsAt = waiting.isEmpty ? nil : waitEndsAt ?? now + .milliseconds(Self.limitWaitMillisecondsMax)
+        guard let waitEndsAt, now >= waitEndsAt else { return }
+        for own in waiting.prefix(Self.comparedNamespaceCountMax).map(\.record) {
+            let same = ExecutionCommand.CopySettings(
+                id: own.id, copyCount: own.copyCount, revision: own.settingsRevision)
+            workflows.group.propose(.copySettings(same), in: own.name) { [weak workflows] result in
+                guard case .success(.done) = result else { return }
+                workflows?.node.log(
+                    .warning,
+                    "a recovered shard continues with its old settings, and may lack a limit: bring the other groups back",
+                    ["namespace": "\(own.name)"])
+            }
         }
     }
 

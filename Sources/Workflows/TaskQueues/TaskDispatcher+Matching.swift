@@ -44,6 +44,12 @@ extension TaskDispatcher {
     /// Whether a task could leave but for its fairness key.
     func isOpen(_ queue: TaskQueue) -> Bool {
         if queue.key.kind != .admission, !queue.hasWorkers { return false }
+        if !queue.range.isWhole, queue.key.kind == .activity,
+            engine.namespaces[number: queue.key.namespace]?.awaitsLimits == true
+        {
+            watched.insert(queue.key)
+            return false
+        }
         let promised = queue.promised.isEmpty ? 0 : queue.promised.values.reduce(0, +)
         return (queue.key.kind != .admission || promised < Self.admissionCountMax)
             && hasRoom(in: queue, key: nil, promised: promised)

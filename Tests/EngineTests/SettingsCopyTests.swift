@@ -123,7 +123,17 @@ final class SettingsCopyTests: XCTestCase {
         XCTAssertEqual(apply(.endCount(type: "order", countingIndex: LogIndex(index)), to: second), .done)
     }
 
-    func test_largeDeploymentsArriveInSeveralEntries() {
+    func test_largeDeploymentsArriveInSeveralEntries() { copyLargeDeployments() }
+
+    func test_copiesEndInAShardWhoseHomeHasLostTheDeprecation() {
+        shard.record.isDeprecated = true
+        apply(.updateNamespace(description: "new"))
+        copy()
+        copyLargeDeployments()
+        XCTAssertTrue(shard.record.isDeprecated)
+    }
+
+    private func copyLargeDeployments() {
         let large = [UInt8](repeating: 1, count: Namespace.copiedByteCountMax)
         for version in ["a.1", "b.1", "c.1"] {
             join(version, queue: "q")

@@ -55,7 +55,13 @@ extension Namespace {
 
     /// Of the shared record and of each worker deployment.
     package var settingsDigests: [UInt64] {
-        [Self.digest(of: sharedRecord.encoded())]
+        var records = [sharedRecord]
+        // No copy undoes a deprecation, so a record that only lacks it would be sent again and again.
+        if record.isDeprecated {
+            records.append(records[0])
+            records[1].isDeprecated = false
+        }
+        return records.map { Self.digest(of: $0.encoded()) }
             + (deployments?.all ?? []).map { Self.digest(of: $0.shared.encoded()) }
     }
 

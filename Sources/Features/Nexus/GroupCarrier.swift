@@ -42,9 +42,7 @@ final class GroupCarrier {
 
     private final class Line {
         let destination: Destination
-        /// Some of these attempts may be withdrawn.
-        var waiting: Deque<NexusAttempt> = []
-        var withdrawnCount = 0
+        let waiting = AttemptQueue()
         var openCount = 0
         var byteCount = 0
         var isSilent = false
@@ -82,18 +80,11 @@ final class GroupCarrier {
         guard !attempt.isWithdrawn else { return }
         attempt.putBack()
         if keepsPlace {
-            line.waiting.insert(attempt, at: line.waiting.firstIndex { $0.place > attempt.place } ?? line.waiting.count)
+            line.waiting.insert(attempt) { $0.place > attempt.place }
         } else {
             lastPlace += 1
             attempt.place = lastPlace
             line.waiting.append(attempt)
-        }
-        attempt.onWithdrawal = { [weak line] in
-            guard let line else { return }
-            line.withdrawnCount += 1
-            guard 2 * line.withdrawnCount > line.waiting.count else { return }
-            line.waiting.removeAll { $0.isWithdrawn }
-            line.withdrawnCount = 0
         }
     }
 
@@ -114,8 +105,7 @@ final class GroupCarrier {
 
     private func sendNext() {
         while node.phase != .stopped, openCount < Self.groupCallCountMax, hasMemory, let line = turns.popFirst() {
-            if line.canSend {
-                let attempt = line.waiting.removeFirst()
+            if line.canSend, let attempt = line.waiting.popFirst() {
                 count(1, byteCount: 0, in: line)
                 attempt.take { [self] task in
                     // Other attempts may have taken the memory while this one was loaded.

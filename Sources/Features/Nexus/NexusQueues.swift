@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
@@ -11,9 +10,7 @@ final class NexusQueues: FeatureQueues {
     private final class Queue {
         /// This queue has the pollers and the rates, and never a task.
         let workers: TaskQueue
-        /// Some of these attempts may be withdrawn.
-        var attempts: Deque<NexusAttempt> = []
-        var withdrawnCount = 0
+        let attempts = AttemptQueue()
         var isMatching = false
 
         init(_ key: TaskQueueKey) { workers = TaskQueue(key) }
@@ -45,7 +42,7 @@ final class NexusQueues: FeatureQueues {
     func workers(of key: TaskQueueKey) -> TaskQueue? { queues[key]?.workers }
 
     func countTasks(of key: TaskQueueKey, into backlog: inout Backlog) {
-        for attempt in queues[key]?.attempts ?? [] where !attempt.isWithdrawn {
+        for attempt in queues[key]?.attempts.needed ?? [] {
             backlog.add(level: TaskPriority.standardLevel, dueMilliseconds: attempt.dueMilliseconds)
         }
     }
@@ -64,7 +61,6 @@ final class NexusQueues: FeatureQueues {
         let queue = destination(TaskQueueKey(namespace, name: worker.taskQueue, type: .nexus))
         queue.workers.added.count(now: tasks.now)
         queue.attempts.append(attempt)
-        watch(attempt, in: queue)
         match(queue)
     }
 
@@ -84,25 +80,12 @@ final class NexusQueues: FeatureQueues {
             queues.keys.filter { $0.namespace == namespace && names.contains(UTF8Key($0.name)) }.ordered()
                 .compactMap { queues[$0] }
         }
-        let waiting = changed().flatMap { queue in queue.attempts.map { (attempt: $0, key: queue.workers.key) } }
-        for queue in changed() { (queue.attempts, queue.withdrawnCount) = ([], 0) }
-        for (attempt, key) in waiting.ordered(by: { $0.attempt.dueMilliseconds < $1.attempt.dueMilliseconds })
-        where !attempt.isWithdrawn {
-            let queue = destination(key)
-            queue.attempts.append(attempt)
-            watch(attempt, in: queue)
+        let waiting = changed().flatMap { queue in queue.attempts.needed.map { (attempt: $0, key: queue.workers.key) } }
+        for queue in changed() { queue.attempts.removeAll() }
+        for (attempt, key) in waiting.ordered(by: { $0.attempt.dueMilliseconds < $1.attempt.dueMilliseconds }) {
+            destination(key).attempts.append(attempt)
         }
         for queue in changed() { match(queue) }
-    }
-
-    private func watch(_ attempt: NexusAttempt, in queue: Queue) {
-        attempt.onWithdrawal = { [weak queue] in
-            guard let queue else { return }
-            queue.withdrawnCount += 1
-            guard 2 * queue.withdrawnCount > queue.attempts.count else { return }
-            queue.attempts.removeAll { $0.isWithdrawn }
-            queue.withdrawnCount = 0
-        }
     }
 
     private func match(_ queue: Queue) {
@@ -130,7 +113,6 @@ final class NexusQueues: FeatureQueues {
             attempt.putBack()
             let queue = destination(poller.key)
             queue.attempts.prepend(attempt)
-            watch(attempt, in: queue)
             return match(queue)
         }
         let token = NexusTaskToken.make(in: poller.key.namespace, on: node)
@@ -202,7 +184,7 @@ final class NexusQueues: FeatureQueues {
         }
         for token in lost.keys.ordered(by: { $0.lexicographicallyPrecedes($1) }) { finish(token, with: Self.moved) }
         for call in calls { call.failAsMoved() }
-        for attempt in old.flatMap(\.attempts) where !attempt.isWithdrawn { attempt.finish(Self.moved) }
+        for attempt in old.flatMap(\.attempts.needed) where !attempt.isWithdrawn { attempt.finish(Self.moved) }
     }
 
     // MARK: - Time
@@ -215,7 +197,7 @@ final class NexusQueues: FeatureQueues {
         let lost = NexusOutcome.handlerError(type: "UNAVAILABLE", message: "another node leads")
         for token in handedOut.keys.ordered(by: { $0.lexicographicallyPrecedes($1) }) { finish(token, with: lost) }
         for call in calls { call.sendToLeader() }
-        for attempt in old.flatMap(\.attempts) where !attempt.isWithdrawn { attempt.finish(lost) }
+        for attempt in old.flatMap(\.attempts.needed) where !attempt.isWithdrawn { attempt.finish(lost) }
     }
 
     /// Forgets queues that nobody uses.

@@ -70,9 +70,8 @@ final class CallLine {
         let name: String
         let namespace: UInt32
         let route: Route
-        /// Some of these attempts may be withdrawn.
-        var attempts: Deque<NexusAttempt> = []
-        var (withdrawnCount, openCount, hasAnswered, isInLine) = (0, 0, false, false)
+        let attempts = AttemptQueue()
+        var (openCount, hasAnswered, isInLine) = (0, false, false)
 
         init(_ name: String, of namespace: UInt32, _ route: Route) {
             (self.name, self.namespace, self.route) = (name, namespace, route)
@@ -96,13 +95,6 @@ final class CallLine {
         origins[name] = origin
         let path = origin.path(of: attempt)
         path.attempts.append(attempt)
-        attempt.onWithdrawal = { [weak path] in
-            guard let path else { return }
-            path.withdrawnCount += 1
-            guard 2 * path.withdrawnCount > path.attempts.count else { return }
-            path.attempts.removeAll { $0.isWithdrawn }
-            path.withdrawnCount = 0
-        }
         guard !path.isInLine else { return }
         if origin.line.isEmpty { line.append(origin) }
         origin.line.append(path)

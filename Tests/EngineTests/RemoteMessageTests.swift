@@ -271,6 +271,20 @@ final class RemoteMessageTests: XCTestCase {
         XCTAssertEqual(events("child"), wholeChild)
     }
 
+    func test_aResetHearsHowChildrenHaveEndedThatAreDeletedBeforeTheirAdoption() {
+        let finished = ids(of: there)[1]
+        here.complete(here.take(), .startChild(far), .startChild(finished))
+        settle()
+        reset(to: addResetPoint())
+        there.complete(there.take(finished), .done)
+        for id in [far, finished] { there.apply(.delete(execution: .init(workflowID: id))) }
+        settle()
+        XCTAssertEqual(
+            events("child").dropFirst(2).sorted(),
+            ["childWorkflowExecutionCompleted", "childWorkflowExecutionTerminated"])
+        for id in [far, finished] { XCTAssertNil(there.machine.run(workflowID: id)) }
+    }
+
     func test_aResetRepeatsNothingThatWasAnsweredAfterTheEnd() {
         let other = ids(of: there)[1]
         there.start(other)

@@ -108,7 +108,7 @@ extension Deliveries {
     private func deliver(_ end: ChildEnd, _ remote: RemoteMessage, _ change: inout Change) -> MessageAnswer? {
         guard let attributes = end.event.attributes, let initiatedID = attributes.endedChild,
             let parent = parent(for: end, remote), parent.isRunning
-        else { return MessageAnswer(outcome: .notFound) }
+        else { return isBeingAdopted(senderOf: remote) ? nil : MessageAnswer(outcome: .notFound) }
         // Workers expect the answers to the start and to a cancellation before the end.
         let isEarly = parent.outbox.remote.contains {
             if case .cancel = $0.message.content { return $0.key.receiverHash == remote.key.senderHash }
@@ -117,6 +117,15 @@ extension Deliveries {
         if isEarly, !change.injectedBugs.childEndOvertakesStart { return nil }
         engine.update(parent, &change) { $0.children.didEnd(attributes, &$1) }
         return MessageAnswer(outcome: .done)
+    }
+
+    /// A deleted or expired run exists only while it has messages. So its end stays unanswered until the adoption has found it.
+    private func isBeingAdopted(senderOf remote: RemoteMessage) -> Bool {
+        guard let newest = engine.lookUp(workflowID: remote.receiverID), newest.isRunning else { return false }
+        return newest.state.undeliveredMessages.contains {
+            guard case .adoption(let adoption)? = $0.content else { return false }
+            return adoption.child.execution.workflowID.isExactly(remote.sender.execution.workflowID)
+        }
     }
 
     /// An imported child may know only the workflow id of its parent.

@@ -134,34 +134,68 @@ final class SplitTests: XCTestCase {
         XCTAssertEqual(group.newest("w")?.workflowTask.isStarted, false)
     }
 
-    func test_anUpdateThatIsSentAgainAfterTheFreezeDoesNotReachTheNextRun() throws {
+    /// A worker accepts an update just after a freeze, and the workflow has `runCount` runs when the update is sent again.
+    /// - Returns: the newest run, and the outcomes of both calls.
+    private func repeatUpdate(runCount: Int, hasCallback: Bool = false, requestID: String = "r") throws
+        -> (newest: Execution, outcomes: [String])
+    {
         let group = try makeGroup(cachedCount: 100)
         let calls = UpdateCalls(workflows: serve(group))
-        let asked = Temporal.Request(meta: .init(updateID: "u"), input: Temporal.Input(name: "add").encoded())
-        let update = Temporal.UpdateWorkflowExecutionRequest(workflowExecution: .init(workflowID: "w"), request: asked)
+        var asked = Temporal.Request(
+            meta: .init(updateID: "u"), input: Temporal.Input(name: "add").encoded(), requestID: "r")
+        if hasCallback { asked.completionCallbacks = [.init(nexus: .init(url: NexusEndpoints.systemURL))] }
+        var update = Temporal.UpdateWorkflowExecutionRequest(workflowExecution: .init(workflowID: "w"), request: asked)
         let (first, second) = (TestCall(), TestCall())
+        func takeTask() throws -> TaskToken {
+            let polled = poll(calls.workflows)
+            group.commit()
+            let task = try Temporal.PollWorkflowTaskQueueResponse(decoding: XCTUnwrap(polled.answers.first).get())
+            return try TaskToken(decoding: task.taskToken)
+        }
         group.start("w")
         calls.updateWorkflowExecution(first, update)
         group.commit()
-        let polled = poll(calls.workflows)
-        group.commit()
+        let token = try takeTask()
         group.apply(split)
-        group.apply(abort)
-        let task = try Temporal.PollWorkflowTaskQueueResponse(decoding: XCTUnwrap(polled.answers.first).get())
         let acceptance = Temporal.AnyValue(
             typeUrl: "type.googleapis.com/temporal.api.update.v1.Acceptance",
             value: Temporal.Acceptance(acceptedRequestMessageID: "u/request").encoded())
+        let next = Temporal.Command(attributes: .continueAsNewWorkflowExecutionCommandAttributes(.init()))
         var completion = Temporal.RespondWorkflowTaskCompletedRequest()
         completion.messages = [Temporal.Message(id: "a", protocolInstanceID: "u", body: acceptance)]
-        completion.commands = [
-            Temporal.Command(attributes: .protocolMessageCommandAttributes(.init(messageID: "a"))),
-            Temporal.Command(attributes: .continueAsNewWorkflowExecutionCommandAttributes(.init())),
-        ]
-        group.apply(.completeWorkflowTask(token: try TaskToken(decoding: task.taskToken), request: completion))
+        completion.commands = [Temporal.Command(attributes: .protocolMessageCommandAttributes(.init(messageID: "a")))]
+        if runCount > 1 { completion.commands.append(next) }
+        group.apply(abort)
+        group.apply(.completeWorkflowTask(token: token, request: completion))
+        for _ in 0..<max(0, runCount - 2) {
+            // The signal spares the run the wait for its first task.
+            group.apply(.signal(request: .init(workflowExecution: .init(workflowID: "w"), signalName: "go")))
+            group.apply(.completeWorkflowTask(token: try takeTask(), request: .init(commands: [next])))
+        }
+        update.request?.requestID = requestID
         calls.updateWorkflowExecution(second, update)
         group.commit()
-        XCTAssertEqual(outcomes(first, second), ["ok", "ok"])
-        XCTAssertEqual(group.newest("w")?.updates.knows("u", group.engine.rules), false)
+        return (try XCTUnwrap(group.newest("w")), outcomes(first, second))
+    }
+
+    func test_anUpdateThatIsSentAgainAfterTheFreezeDoesNotReachTheNextRun() throws {
+        for hasCallback in [false, true] {
+            let (newest, outcomes) = try repeatUpdate(runCount: 2, hasCallback: hasCallback)
+            XCTAssertEqual(outcomes, ["ok", "ok"])
+            XCTAssertEqual(newest.updates.all.count, 0)
+        }
+    }
+
+    func test_onlyAnotherRequestAddsItsCallbackToAnInterruptedUpdate() throws {
+        for (requestID, expected) in [("r", ["r"]), ("other", ["r", "other"])] {
+            let run = try repeatUpdate(runCount: 1, hasCallback: true, requestID: requestID).newest
+            XCTAssertEqual(run.callbacks.all.map(\.requestID), expected)
+        }
+    }
+
+    func test_theSearchForAnInterruptedUpdateIsBounded() throws {
+        let most = UpdateCalls.repeatedUpdateRunCountMax
+        XCTAssertEqual(try [most, most + 1].map { try repeatUpdate(runCount: $0).newest.updates.all.count }, [0, 1])
     }
 
     func test_callsFollowTheirNamespaceUnlessARepetitionWouldActTwice() throws {

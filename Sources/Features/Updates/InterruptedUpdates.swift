@@ -2,6 +2,7 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralRouter
+import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 // A freeze ends the waits for updates, and SDKs send those again that are not accepted yet. The worker's answer has waited too. If it
@@ -10,7 +11,7 @@ extension UpdateCalls {
     /// For this long after the pause of a split, an update is also looked for in the runs that its workflow has had since.
     private static let repeatedUpdateMilliseconds: UInt64 = 10_000
     /// The runs of one workflow in which an update is looked for after a split.
-    private static let repeatedUpdateRunCountMax = 16
+    static let repeatedUpdateRunCountMax = 16
 
     var expectsRepetitions: Bool {
         engine.split != nil
@@ -18,8 +19,26 @@ extension UpdateCalls {
                 namespaceNumber, within: Self.repeatedUpdateMilliseconds, now: node.clock.now)
     }
 
+    /// Gives `body` the run that has the update, once that has the callbacks of this request too. Nil: the update is new.
+    func joinInterrupted(
+        _ request: Temporal.UpdateWorkflowExecutionRequest, of workflowID: String, _ call: any ServiceCall,
+        _ body: @escaping (Execution?) -> Void
+    ) {
+        findInterrupted(request.updateID, of: workflowID, call) { found in
+            // An ended run answers with the outcome, which takes the place of the callbacks.
+            guard let run = found, run.isRunning, !request.callbacks.isEmpty else { return body(found) }
+            // The entry names the run, because that may continue as new first.
+            var pinned = request
+            pinned.workflowExecution = run.execution
+            dispatcher.propose(.update(request: pinned), in: namespace, by: call.principal) { result in
+                if case .success(.refused(.notFound)) = result { return body(nil) }
+                if call.succeeded(result) != nil { body(run) }
+            }
+        }
+    }
+
     /// Gives `body` the newest run that has the update; nil unless the run that was frozen has it too.
-    func findInterrupted(
+    private func findInterrupted(
         _ updateID: String, of workflowID: String, _ call: any ServiceCall, _ body: @escaping (Execution?) -> Void
     ) {
         let splitIndex: LogIndex = engine.split?.source?.splitIndex ?? 0

@@ -39,10 +39,9 @@ struct UpdateCalls: NamespaceService {
         let response: StageAnswer = { run, stage, outcome in run.response(to: request, stage, outcome, engine.rules) }
         let end = endOfWait
         let send: () -> Void = { update(call, request, by: end, response) }
-        // Only an entry can attach callbacks.
-        guard expectsRepetitions, request.callbacks.isEmpty, let named = request.workflowExecution, named.runID.isEmpty
+        guard expectsRepetitions, let named = request.workflowExecution, named.runID.isEmpty
         else { return send() }
-        findInterrupted(request.updateID, of: named.workflowID, call) { run in
+        joinInterrupted(request, of: named.workflowID, call) { run in
             guard let run else { return send() }
             awaitUpdate(
                 request.updateID, of: run.id.index, until: request.wantedStage, by: end, call, response, again: send)
@@ -166,10 +165,10 @@ struct UpdateCalls: NamespaceService {
             workflows.accept(update.callbacks, updating)
         else { return }
         let (first, second, end) = (starts.prepared(start), prepared(update), endOfWait)
-        guard expectsRepetitions, update.callbacks.isEmpty, start.workflowIDConflictPolicy == .useExisting else {
+        guard expectsRepetitions, start.workflowIDConflictPolicy == .useExisting else {
             return startAndUpdate(call, first, second, by: end)
         }
-        findInterrupted(second.updateID, of: start.workflowID, updating) { run in
+        joinInterrupted(second, of: start.workflowID, updating) { run in
             guard let run else { return startAndUpdate(call, first, second, by: end) }
             let isNew = run.request.requestID.isExactly(first.requestID)
             awaitBoth(call, first, second, of: run.id.index, runID: run.state.runID, isNew: isNew, by: end)
@@ -234,8 +233,8 @@ extension Execution {
 }
 
 extension Temporal.UpdateWorkflowExecutionRequest {
-    fileprivate var callbacks: [Temporal.Callback] { request?.completionCallbacks ?? [] }
-    fileprivate var updateID: String { request?.meta?.updateID ?? "" }
+    var callbacks: [Temporal.Callback] { request?.completionCallbacks ?? [] }
+    var updateID: String { request?.meta?.updateID ?? "" }
 
     fileprivate var wantedStage: UpdateCalls.Stage {
         let stage = waitPolicy?.lifecycleStage ?? .unspecified

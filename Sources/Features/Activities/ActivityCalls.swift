@@ -37,6 +37,9 @@ package struct ActivityCalls: FeatureCalls {
             return
         }
         let (namespace, id) = (asked.namespaceName, asked.activityID)
+        if let handler = HandlerCall(call, with: asked.completionCallbacks, in: namespace, workflows) {
+            return handler.begin { self.start($0, asked) }
+        }
         var request = asked
         request.namespace = ""
         if request.requestID.isEmpty { request.requestID = workflows.node.makeRequestID() }

@@ -81,6 +81,7 @@ struct MessageCalls {
         }
         let number = request.namespaceNumber
         workflows.read(for: call) { _ in
+            guard !keys.isEmpty else { return call.respond(ConfirmAnswersResponse()) }
             workflows.runs.scan(for: call, of: number) { database throws(StorageError) in
                 try MessageRow.absent(keys, of: number, in: database)
             } completion: { absent in

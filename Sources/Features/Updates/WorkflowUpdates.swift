@@ -31,11 +31,14 @@ struct UpdateCalls: NamespaceService {
     typealias Stage = Temporal.UpdateWorkflowExecutionLifecycleStage
     typealias StageAnswer = (_ run: Execution, _ stage: Stage, _ outcome: [UInt8]) -> any WireMessage
 
-    func updateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest) {
-        guard call.accept(request.workflowExecution), call.accept(unless: request.problem(runLimits)),
-            workflows.accept(request.callbacks, call)
+    func updateWorkflowExecution(_ call: any ServiceCall, _ asked: Temporal.UpdateWorkflowExecutionRequest) {
+        guard call.accept(asked.workflowExecution), call.accept(unless: asked.problem(runLimits)),
+            workflows.accept(asked.callbacks, call)
         else { return }
-        let request = prepared(request)
+        let request = prepared(asked)
+        if let handler = HandlerCall(call, with: request.callbacks, in: namespace, workflows) {
+            return handler.begin { updateWorkflowExecution($0, asked) }
+        }
         let response: StageAnswer = { run, stage, outcome in run.response(to: request, stage, outcome, engine.rules) }
         let end = endOfWait
         let send: () -> Void = { update(call, request, by: end, response) }
@@ -164,6 +167,10 @@ struct UpdateCalls: NamespaceService {
             updating.accept(unless: update.problem(beside: start, in: namespace, runLimits)),
             workflows.accept(update.callbacks, updating)
         else { return }
+        if let handler = HandlerCall(call, with: start.completionCallbacks + update.callbacks, in: namespace, workflows)
+        {
+            return handler.begin { executeMultiOperation($0, request) }
+        }
         let (first, second, end) = (starts.prepared(start), prepared(update), endOfWait)
         guard expectsRepetitions, start.workflowIDConflictPolicy == .useExisting else {
             return startAndUpdate(call, first, second, by: end)

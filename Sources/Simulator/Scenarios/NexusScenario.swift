@@ -100,9 +100,7 @@ final class NexusScenario: Scenario {
             let steps: [Temporal.Timestamp?] = [
                 scheduled?.eventTime, info.startTime, info.closeTime, event.eventTime, callback.lastAttemptCompleteTime,
             ]
-            // The task comes from the home. Only the worker knows that its start at another shard follows from it.
-            let isAtHome = !client.isSpread(client.name) || client.shard(of: name, in: client.name)?.isHome == true
-            let times = steps.dropFirst(isAtHome ? 0 : 1).map { $0?.milliseconds ?? 0 }
+            let times = steps.map { $0?.milliseconds ?? 0 }
             if times != times.sorted() {
                 client.fail(
                     GroupChecker.cutRule, "\(name) is scheduled, begins, ends, completes and is confirmed at \(times)")

@@ -25,6 +25,7 @@ package struct TemporalService: NamespaceService {
 
     func startWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.StartWorkflowExecutionRequest) {
         guard call.accept(unless: Validation.start(request, runLimits)) else { return }
+        if !request.completionCallbacks.isEmpty, startsAsHandler(call, request) { return }
         let request = prepared(request)
         execute(.init(runID: node.makeRunID(), request: request), for: call) { result in
             guard case .started(let index, let runID, let isNew, let task) = result else { return nil }
@@ -36,6 +37,15 @@ package struct TemporalService: NamespaceService {
                 started: isNew, status: run?.shownStatus ?? .unspecified,
                 firstExecutionRunID: run?.state.firstRunID ?? runID, link: request.link(to: runID, run, in: namespace))
         }
+    }
+
+    @inline(never)
+    private func startsAsHandler(_ call: any ServiceCall, _ request: Temporal.StartWorkflowExecutionRequest) -> Bool {
+        guard let handler = HandlerCall(call, with: request.completionCallbacks, in: namespace, workflows) else {
+            return false
+        }
+        handler.begin { startWorkflowExecution($0, request) }
+        return true
     }
 
     func signalWithStart(_ call: any ServiceCall, _ request: Temporal.SignalWithStartWorkflowExecutionRequest) {

@@ -253,4 +253,26 @@ final class SpreadJobsTests: ClusterOfShards {
         try assertRepairedOnce(ids)
         XCTAssertEqual(try progress(), "completed 3 3 0")
     }
+
+    func test_theRepairOfAnAdoptedChildConsidersItsNewParent() throws {
+        let groups = try spread()
+        for isAdopted in [false, true] {
+            let (parent, child) = try (id("p\(isAdopted)", ownedBy: groups[0]), id("c\(isAdopted)", ownedBy: groups[1]))
+            let base = Temporal.WorkflowExecution(workflowID: parent, runID: try self.start(parent, queue: parent))
+            let start = Temporal.StartChildWorkflowExecutionCommandAttributes(
+                workflowID: child, workflowType: .init(name: "order"), taskQueue: .init(name: child),
+                parentClosePolicy: .abandon)
+            try complete(pollTask(queue: parent), [.startChildWorkflowExecutionCommandAttributes(start)])
+            try complete(pollTask(queue: parent), [.completeWorkflowExecutionCommandAttributes(.init())])
+            if isAdopted {
+                try call(
+                    Temporal.ResetWorkflowExecutionRequest(
+                        namespace: namespace, workflowExecution: base, workflowTaskFinishEventID: 9, requestID: "r"))
+            }
+            try complete(pollTask(queue: child), [.failWorkflowExecutionCommandAttributes(.init(failure: failure))])
+            let preview = try call(PlanBatchRepairRequest(namespace: namespace, query: "WorkflowId = '\(child)'"))
+            XCTAssertEqual(preview.plans.map(\.needsRepeats), [isAdopted])
+            XCTAssertEqual(preview.plans.map(\.obstacle.isEmpty), [!isAdopted])
+        }
+    }
 }

@@ -271,6 +271,23 @@ final class RemoteMessageTests: XCTestCase {
         XCTAssertEqual(events("child"), wholeChild)
     }
 
+    func test_anAdoptionFollowsABoundedNumberOfImportedRuns() throws {
+        here.complete(here.take(), .startChild(far))
+        settle()
+        reset(to: addResetPoint())
+        there.complete(there.take(far), .continued)
+        there.pass(1_000)
+        there.complete(there.take(far), .done)
+        there.start(far)
+        var remote = try first(in: here)
+        guard case .adoption(var adoption)? = remote.message.content else { return XCTFail("no adoption is sent") }
+        for (left, outcome) in [(Int32(1), MessageOutcome.continued), (0, .notFound)] {
+            adoption.importedCount = Resets.importedRunCountMax - left
+            (remote.key.id, remote.message.content) = (Int64(left), .adoption(adoption))
+            XCTAssertEqual(receive(remote, in: there)?.outcome, outcome)
+        }
+    }
+
     func test_aResetHearsHowChildrenHaveEndedThatAreDeletedBeforeTheirAdoption() {
         let finished = ids(of: there)[1]
         here.complete(here.take(), .startChild(far), .startChild(finished))

@@ -8,6 +8,7 @@ import RaftoralTransport
 import XCTest
 
 @_spi(Simulation) @testable import RaftoralCluster
+@testable import RaftoralFeatures
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 
@@ -28,8 +29,9 @@ final class ShardMessageTests: ClusterOfShards {
             .init(workflowID: id, workflowType: .init(name: "part"), taskQueue: .init(name: id)))
     }
 
-    private func signal(_ id: String, _ name: String = "s") -> Temporal.Command.Attributes {
-        .signalExternalWorkflowExecutionCommandAttributes(.init(execution: .init(workflowID: id), signalName: name))
+    private func signal(_ id: String, _ name: String = "s", input: [UInt8] = []) -> Temporal.Command.Attributes {
+        .signalExternalWorkflowExecutionCommandAttributes(
+            .init(execution: .init(workflowID: id), signalName: name, input: input))
     }
 
     private let done = Temporal.Command.Attributes.completeWorkflowExecutionCommandAttributes(.init())
@@ -150,5 +152,50 @@ final class ShardMessageTests: ClusterOfShards {
         let counts = try groups.map { try engine(of: $0).count(of: .completed) }
         XCTAssertEqual(counts.reduce(0, +), 9)
         XCTAssertGreaterThan(counts.min() ?? 0, 1)
+    }
+
+    // MARK: - Limits
+
+    func test_aCallCarriesABoundedNumberOfMessagesAndBytes() throws {
+        let groups = try spread(groupCount: 3)
+        let (most, bytes) = (MessageLine.carriedMessageCountMax, MessageLine.carriedByteCountMax)
+        let (source, target) = try (leader(of: groups[1]), leader(of: groups[2]))
+        for (byteCount, backlogs) in [(0, [most + 1, 1, 0]), (bytes / 3, [3, 1, 0]), (bytes, [2, 1, 0])] {
+            let sender = try id("from-\(byteCount)", ownedBy: groups[1])
+            let input = Payload(data: [UInt8](repeating: 49, count: byteCount)).list
+            try start(sender, queue: sender)
+            let task = try pollTask(queue: sender)
+            let run = try XCTUnwrap(engine(of: groups[1]).run(workflowID: sender, in: shard(of: groups[1]).number))
+            network.block(source.address.host, target.address.host)
+            try complete(task, (0..<backlogs[0]).map { signal(try id("to-\($0)", ownedBy: groups[2]), input: input) })
+            network.healAll()
+            var seen = [run.outbox.remote.count]
+            let end = world.now + .seconds(60)
+            while seen.last != 0, world.now < end {
+                _ = world.step(until: end)
+                if run.outbox.remote.count != seen.last { seen.append(run.outbox.remote.count) }
+            }
+            XCTAssertEqual(seen, backlogs)
+        }
+    }
+
+    func test_aBacklogBeyondOneSearchAndOneConfirmationIsDeliveredAndForgotten() throws {
+        let groups = try spread(groupCount: 3)
+        let (source, target) = try (leader(of: groups[1]), leader(of: groups[2]))
+        let total = max(MessageLine.searchedRowCountMax, AnswerSweeper.confirmedAnswerCountMax) + 1
+        // Rows are in the order of these hashes, so the first search does not find the last sender.
+        let receivers = try (0..<total).map { try id("to-\($0)", ownedBy: groups[2]) }
+            .map { (hash: StableHash.workflow($0, in: namespace), id: $0) }.sorted { $0.hash < $1.hash }
+        target.end()
+        for first in stride(from: 0, to: total, by: 250) {
+            try start(id("from-\(first)", ownedBy: groups[1]))
+            try complete(pollTask(), receivers[first...].prefix(250).map { signal($0.id) } + [done])
+        }
+        source.shutDown()
+        source.end()
+        for machine in [target, source] { try restart(machine) }
+        let answers = try engine(of: groups[2]).answers
+        waitUntil("all messages are answered") { answers.all.count == total }
+        waitUntil("all answers are forgotten") { answers.all.isEmpty }
     }
 }

@@ -23,7 +23,7 @@ extension Resets {
     /// Runs of one child that the entry of a reset follows, from the last one that its proposer has found.
     private static let followedRunCountMax = 4
     /// Imported runs of one child that its parent follows. Forged histories may name each other as their successors.
-    private static let importedRunCountMax: Int32 = 10_000
+    static let importedRunCountMax: Int32 = 10_000
 
     func findChildren(
         of base: Execution, for reset: ExecutionCommand.Reset, in namespace: Namespace,

@@ -16,7 +16,7 @@ final class MessageLine {
     /// The size of such a call, unless its first message is larger.
     static let carriedByteCountMax = 1 << 20
     /// Rows that one search for undelivered messages reads.
-    private static let searchedRowCountMax = 1_000
+    static let searchedRowCountMax = 1_000
     private static let callTimeout = Nanoseconds.seconds(5)
     private static let retryInterval = Nanoseconds.milliseconds(250)
     private static let searchInterval = Nanoseconds.seconds(1)

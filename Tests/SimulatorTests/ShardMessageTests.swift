@@ -194,7 +194,7 @@ final class ShardMessageTests: ClusterOfShards {
         source.shutDown()
         source.end()
         for machine in [target, source] { try restart(machine) }
-        let answers = try engine(of: groups[2]).answers
+        let answers = try XCTUnwrap(replicas(of: groups[2]).first?.node).workflows.engine.answers
         waitUntil("all messages are answered") { answers.all.count == total }
         waitUntil("all answers are forgotten") { answers.all.isEmpty }
     }

@@ -168,8 +168,9 @@ final class SplitTests: XCTestCase {
         group.apply(abort)
         group.apply(.completeWorkflowTask(token: token, request: completion))
         for _ in 0..<max(0, runCount - 2) {
-            // The signal spares the run the wait for its first task.
-            group.apply(.signal(request: .init(workflowExecution: .init(workflowID: "w"), signalName: "go")))
+            // A signal-with-start spares the run the wait for its first task.
+            let start = Temporal.StartWorkflowExecutionRequest(workflowID: "w", workflowIDConflictPolicy: .useExisting)
+            group.apply(.start(.init(request: start, signal: .init(signalName: "go"))))
             group.apply(.completeWorkflowTask(token: try takeTask(), request: .init(commands: [next])))
         }
         update.request?.requestID = requestID

@@ -136,11 +136,7 @@ final class LobbyLimitTests: ClusterOfLobbies {
         let watches = try XCTUnwrap(queues(of: .firstWorkflows).first?.watches)
         let time = try XCTUnwrap(leader().node).workflows.dispatcher.now + .milliseconds(Lobby.parkedMillisecondsMax)
         let pause = Nanoseconds.milliseconds(QueueWatches.invitationMillisecondsMin)
-<<<<<<< Updated upstream
         XCTAssertEqual(
             [0, pause - 1, pause].map { watches.findPassedOver(now: time + $0) != nil }, [true, false, true])
-=======
-        XCTAssertEqual([0, pause - 1, pause].map { watches.findPassedOver(now: time + $0) != nil }, [true, false, true])
->>>>>>> Stashed changes
     }
 }

@@ -157,13 +157,9 @@ final class Lobby {
                 visit(shard, with: poll)
             }
             for shard in shards where now < shard.busyUntil {
-<<<<<<< Updated upstream
                 while shard.creditCount > 0, waiting.count > Self.unparkedPollCountMin + shard.overdueCount,
                     let poll = takePoll()
                 {
-=======
-                while shard.creditCount > 0, waiting.count > Self.unparkedPollCountMin + shard.overdueCount, let poll = takePoll() {
->>>>>>> Stashed changes
                     shard.creditCount -= 1
                     visit(shard, with: poll, stayMilliseconds: Self.parkedMillisecondsMax)
                 }

@@ -90,7 +90,9 @@ package struct ExportCalls: FeatureCalls {
             var page = try ExportPage(request, from: ExportPosition(decoding: request.pageToken), search, condition)
                 .read()
             if request.pageToken.isEmpty { page.swiftCount += Int64(engine.formerRuns?.runCount ?? 0) }
-            page.hashRange = namespace.range
+            // The old side of a halving may already have continued with the lower half.
+            let isNewHalf = engine.awaitsCommit && engine.split?.halved.contains(namespace.number) == true
+            page.hashRange = (isNewHalf ? namespace.range.halves?.upper : nil) ?? namespace.range
             return page
         } catch let problem as FilterProblem {
             throw GRPCStatus(.invalidArgument, problem.message)

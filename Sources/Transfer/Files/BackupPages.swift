@@ -30,11 +30,11 @@ struct BackupPages {
             }
             return
         }
-        let likely = try MembershipState(decoding: manifest.directory).group(ofNamespace: selection.namespace)
+        let claims = try MembershipState(decoding: manifest.directory).claims
+        let likely = NamespaceMap(claims).shards(ofNamespace: selection.namespace).map(\.group)
         // While a split ends, the higher of two groups has the newer runs.
         let groups = manifest.parts.map(\.group).ordered { $0 > $1 }
-        // Group 1 is also the hint for a name that the manifest does not know.
-        let hinted = groups.filter { $0 == likely && $0 != .firstWorkflows }
+        let hinted = groups.filter(likely.contains)
         files =
             (hinted + groups.filter { !hinted.contains($0) }).map {
                 manifest.file(of: $0, in: selection.path, disk: disk)
@@ -48,14 +48,15 @@ struct BackupPages {
         guard let request = shard?.pages.request, let answer = try shard?.firstPage.take() ?? shard?.read(request),
             var page = shard?.pages.take(answer)
         else { return nil }
-        page.runs.removeAll { wasRead($0.workflowID) }
-        page.omitted.removeAll { wasRead($0.workflowID) }
+        page.runs.removeAll { isOfOtherFile($0.workflowID) }
+        page.omitted.removeAll { isOfOtherFile($0.workflowID) }
         return page
     }
 
-    private func wasRead(_ id: String) -> Bool {
+    private func isOfOtherFile(_ id: String) -> Bool {
         let name = selection.namespace.isEmpty ? defaultNamespace : selection.namespace
-        return ranges.dropLast().contains { $0.contains(StableHash.workflow(id, in: name)) }
+        let hash = StableHash.workflow(id, in: name)
+        return ranges.firstIndex { $0.contains(hash) } != ranges.count - 1
     }
 
     private var hasAllHashes: Bool {

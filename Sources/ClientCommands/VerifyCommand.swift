@@ -16,13 +16,40 @@ extension ClusterCommands {
             let members = try await client.call(ClusterStatusRequest()).members
             let groups = Set(members.map(\.group)).ordered()
             guard groups.contains(where: { $0 != .firstWorkflows }) else {
-                return try report([try await compare(members, of: nil, client)])
+                try report([try await compare(members, of: nil, client)])
+                return try await checkCoverage(client)
             }
             var found: [ReplicaComparison] = []
             for group in groups where group != .spare {
                 found.append(try await compare(members.filter { $0.group == group }, of: group, client))
             }
             try report(found)
+            try await checkCoverage(client)
+        }
+
+        /// Equal replicas do not show that the groups fit together.
+        private func checkCoverage(_ client: ClusterClient) async throws(ClientFailure) {
+            let listed: ListGroupsResponse
+            do throws(ClientFailure) { listed = try await client.call(ListGroupsRequest()) } catch {
+                // An earlier release has only one group.
+                if error.code == .unimplemented { return }
+                throw error
+            }
+            if let awaited = listed.groups.first(where: { $0.phase == .awaited }) {
+                throw ClientFailure(
+                    "group \(awaited.groupID) waits for its data: restore or recover its first node", .unavailable)
+            }
+            // A namespace that is being created or deleted lacks shards for a moment.
+            let (clock, start) = (client.environment.clock, client.environment.clock.now)
+            var faults = listed.coverageFaults
+            while !faults.isEmpty, Double(clock.now - start) / 1e9 < Double(options.timeout) {
+                await client.pause(.milliseconds(500))
+                let lasting = Set(try await client.call(ListGroupsRequest()).coverageFaults)
+                faults.removeAll { !lasting.contains($0) }
+            }
+            guard !faults.isEmpty else { return }
+            let advice = "  • See 'Shards that do not fit' in docs/operating/recovery.md."
+            throw ClientFailure((faults + [advice]).joined(separator: "\n"))
         }
 
         /// Only a node of the group can propose to it.

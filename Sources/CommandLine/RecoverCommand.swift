@@ -42,6 +42,7 @@ extension ClusterCommand {
             guard let refounding = try options.connect(on: loop) else { return "--empty-group needs --join." }
             defer { refounding.close() }
             Console.out("Group \(group) will lose all its nodes, namespaces and workflows.")
+            Console.out("Bring back and start all groups that have data first: they know which shards this one had.")
             guard options.confirms("to empty the group") else {
                 return "Not confirmed: nothing was changed.\n  • --yes confirms it."
             }

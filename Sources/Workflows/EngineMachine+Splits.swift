@@ -18,7 +18,8 @@ extension EngineMachine {
         guard !engine.awaitsCommit else { return [] }
         return engine.namespaces.held.map {
             NamespacePlace(
-                name: $0.name, number: $0.number, id: $0.record.id, hashRange: $0.range, hasStrays: $0.hasStrays)
+                name: $0.name, number: $0.number, id: $0.record.id, hashRange: $0.range, hasStrays: $0.hasStrays,
+                shardGroupIDs: $0.record.shardGroupIDs)
         }
     }
 
@@ -51,6 +52,8 @@ extension NamespacePlace {
     }
 
     fileprivate var bareRecord: NamespaceRecord {
-        NamespaceRecord(number: number, name: name, id: id, hashRange: hashRange)
+        var record = NamespaceRecord(number: number, name: name, id: id, hashRange: hashRange)
+        record.shardGroupIDs = shardGroupIDs
+        return record
     }
 }

@@ -27,7 +27,9 @@ extension NamespacePlace {
     /// The place as the plan of a halving has it. Nil if its range is too small.
     var halved: NamespacePlace? {
         hashRange.halves.map {
-            NamespacePlace(name: name, number: number, id: id, hashRange: $0.upper, keptHashRange: $0.lower)
+            NamespacePlace(
+                name: name, number: number, id: id, hashRange: $0.upper, keptHashRange: $0.lower,
+                shardGroupIDs: shardGroupIDs)
         }
     }
 }

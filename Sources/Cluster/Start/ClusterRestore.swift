@@ -52,10 +52,12 @@ public enum ClusterRestore {
         let restored = NewCluster.Group(
             id: group, position: LogPoint(index: index, term: head.term + 1), digest: state.head.digest,
             machine: machine)
-        // Only a group that returns alone skips indexes. The files of a whole cluster fit together.
+        // Only a group that returns alone skips indexes. The files of one folder fit together, but single files may not.
+        let mayBeOlder =
+            index > head.index + 1 || refounding != nil && members.record(of: group)?.origin != replica.origin
         let cluster = NewCluster(
             identity: new, groups: refounding == nil ? [first, restored] : [restored],
-            laterMembership: index > head.index + 1 ? members : nil)
+            laterMembership: mayBeOlder ? members : nil)
         let next = try cluster.prepare(directory)
         // The runs stay in the file.
         try onStorage { () throws(StorageError) in

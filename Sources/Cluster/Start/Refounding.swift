@@ -54,6 +54,7 @@ package final class Refounding {
         guard former.isEmpty || confirm(group, former) else {
             throw .explained("Not confirmed: the cluster was not changed.", remedies: ["--yes confirms it."])
         }
+        let unpublished = try await unpublishedClaims(in: before, beside: group)
         let answer = try await call(
             JoinRequest(
                 address: address.description, requestID: makeClusterID(&random),
@@ -63,12 +64,28 @@ package final class Refounding {
         let identity = NodeIdentity(
             clusterID: answer.clusterID, nodeID: answer.nodeID, incarnation: 0, advertisedAddress: address.description,
             groups: [.membership, group])
-        let after = try await membership()
+        var after = try await membership()
+        after.claims += unpublished
         // The archive and the ids of runs may have any index that the lost replicas had. Each recovery removes a node, so this rises.
         let floor =
-            before.record(of: group)?.phase == .awaited
+            before.record(of: group)?.phase == .awaited && replica.last > 0
             ? 0 : UInt64(after.removedNodeIDs.count) << Self.indexGapBitCount
         return (identity, max(replica.last + 1, LogIndex(floor)), after)
+    }
+
+    /// An archive has no claims, and a group that was restored from it a moment ago may not have published its own yet.
+    private func unpublishedClaims(in cluster: MembershipState, beside lost: GroupID) async throws(NodeError)
+        -> [NamespaceClaims]
+    {
+        var found: [NamespaceClaims] = []
+        for group in cluster.workflowGroups
+        where group != lost && cluster.claims(of: group) == nil && !cluster.members(of: group).isEmpty {
+            let summaries = try await call(ListGroupsRequest(groupID: group), kind: .read).groups
+            found += summaries.filter(\.problem.isEmpty).map {
+                NamespaceClaims(groupID: group, namespaces: $0.namespaces)
+            }
+        }
+        return found
     }
 
     /// Makes the first node of a group of which nothing is left, so that backups and the archive can continue. The registry then

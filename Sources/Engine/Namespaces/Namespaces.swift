@@ -186,7 +186,7 @@ public final class Namespaces {
 
     private func create(_ stub: NamespaceRecord, in group: GroupID) {
         var record = stub
-        (record.groupID, record.stubTask, record.shardGroupIDs, record.awaitedGroupIDs) = (0, .nothing, [], [])
+        (record.groupID, record.stubTask, record.awaitedGroupIDs) = (0, .nothing, [])
         record.hashRange = stub.firstShards.first { $0.group == group }?.range ?? stub.hashRange
         insert(Namespace(record))
         changed.insert(record.number)

@@ -24,9 +24,14 @@ package enum LostShards {
             } else {
                 guard record.number > namespaces.highestNumber else { continue }
                 // The lost entries have deleted an earlier namespace of this name.
-                if let older = namespaces[record.name] { engine.drop([older], &change) }
+                if let older = namespaces.held.first(where: { $0.name.isExactly(record.name) }) {
+                    engine.drop([older], &change)
+                }
                 if let older = namespaces.stubs[record.name] { namespaces.stubs.remove(older.number) }
                 namespaces.adopt(record.stub(in: owner), in: owner)
+                namespaces[number: record.number]?.record.hashRange = record.hashRange
+                // At its commit, a new group drops all that its split does not name.
+                if engine.awaitsCommit { engine.split?.namespaces.append(record.number) }
             }
             guard let shard = namespaces[number: record.number] else { continue }
             engine.doubtSettings(of: shard)

@@ -682,7 +682,7 @@ void   raftoral__describe_group_response__free_unpacked
   assert(message->base.descriptor == &raftoral__describe_group_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__namespace_place__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__namespace_place__field_descriptors[7] =
 {
   {
     "name",
@@ -756,6 +756,18 @@ static const ProtobufCFieldDescriptor raftoral__namespace_place__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "shard_group_ids",
+    330,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__NamespacePlace, n_shard_group_ids),
+    offsetof(Raftoral__NamespacePlace, shard_group_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__namespace_place__field_indices_by_name[] = {
   5,   /* field[5] = has_strays */
@@ -764,12 +776,14 @@ static const unsigned raftoral__namespace_place__field_indices_by_name[] = {
   4,   /* field[4] = kept_hash_range */
   0,   /* field[0] = name */
   1,   /* field[1] = number */
+  6,   /* field[6] = shard_group_ids */
 };
-static const ProtobufCIntRange raftoral__namespace_place__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__namespace_place__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 300, 4 },
-  { 0, 6 }
+  { 330, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__namespace_place__descriptor =
 {
@@ -779,10 +793,10 @@ const ProtobufCMessageDescriptor raftoral__namespace_place__descriptor =
   "Raftoral__NamespacePlace",
   "raftoral",
   sizeof(Raftoral__NamespacePlace),
-  6,
+  7,
   raftoral__namespace_place__field_descriptors,
   raftoral__namespace_place__field_indices_by_name,
-  2,  raftoral__namespace_place__number_ranges,
+  3,  raftoral__namespace_place__number_ranges,
   (ProtobufCMessageInit) raftoral__namespace_place__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

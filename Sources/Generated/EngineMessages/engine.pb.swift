@@ -1206,7 +1206,7 @@ public struct NamespaceRecord: ComparedByEncoding {
     public var expiredMilliseconds: Int64
     /// From protocol level 8 on.
     public var stubTask: StubTask
-    /// Of a stub whose namespace was created spread, in the order of their equal ranges.
+    /// If the namespace was created spread: its first groups, in the order of their equal ranges.
     public var shardGroupIDs: [GroupID]
     /// Those of them that have yet to answer the creation.
     public var awaitedGroupIDs: [GroupID]

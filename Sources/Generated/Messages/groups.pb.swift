@@ -55,14 +55,17 @@ public struct NamespacePlace: WireMessage {
     public var keptHashRange: HashRange
     /// The group is still deleting the runs that a halving has given to another.
     public var hasStrays: Bool
+    /// If the namespace was created spread: its first groups, in the order of their equal ranges.
+    public var shardGroupIDs: [GroupID]
 
-    public init(name: String = "", number: UInt32 = 0, id: String = "", hashRange: HashRange = 0, keptHashRange: HashRange = 0, hasStrays: Bool = false) {
+    public init(name: String = "", number: UInt32 = 0, id: String = "", hashRange: HashRange = 0, keptHashRange: HashRange = 0, hasStrays: Bool = false, shardGroupIDs: [GroupID] = []) {
         self.name = name
         self.number = number
         self.id = id
         self.hashRange = hashRange
         self.keptHashRange = keptHashRange
         self.hasStrays = hasStrays
+        self.shardGroupIDs = shardGroupIDs
     }
 }
 
@@ -86,11 +89,13 @@ extension NamespacePlace: ProtobufMessage {
             id: try FieldReader.text(raw.pointee.id, "raftoral.NamespacePlace.id"),
             hashRange: HashRange(rawValue: raw.pointee.hash_range),
             keptHashRange: HashRange(rawValue: raw.pointee.kept_hash_range),
-            hasStrays: raw.pointee.has_strays != 0)
+            hasStrays: raw.pointee.has_strays != 0,
+            shardGroupIDs: try FieldReader.list(raw.pointee.n_shard_group_ids, raw.pointee.shard_group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.NamespacePlace.shard_group_ids") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.shardGroupIDs.isEmpty { let mark = writer.count; for element in self.shardGroupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(330, since: mark) }
         if self.hasStrays { writer.varint(301, self.hasStrays ? 1 : 0) }
         if self.keptHashRange.rawValue != 0 { writer.varint(300, UInt64(truncatingIfNeeded: self.keptHashRange.rawValue)) }
         if self.hashRange.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.hashRange.rawValue)) }

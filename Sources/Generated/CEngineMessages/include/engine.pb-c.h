@@ -977,7 +977,7 @@ struct  Raftoral__Engine__NamespaceRecord
    */
   Raftoral__Engine__StubTask stub_task;
   /*
-   * of a stub whose namespace was created spread, in the order of their equal ranges
+   * if the namespace was created spread: its first groups, in the order of their equal ranges
    */
   size_t n_shard_group_ids;
   uint64_t *shard_group_ids;

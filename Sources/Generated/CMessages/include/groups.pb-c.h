@@ -82,10 +82,15 @@ struct  Raftoral__NamespacePlace
    * the group is still deleting the runs that a halving has given to another
    */
   protobuf_c_boolean has_strays;
+  /*
+   * if the namespace was created spread: its first groups, in the order of their equal ranges
+   */
+  size_t n_shard_group_ids;
+  uint64_t *shard_group_ids;
 };
 #define RAFTORAL__NAMESPACE_PLACE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__namespace_place__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL }
 
 
 /*

@@ -186,6 +186,33 @@ final class HomeTests: ClusterOfShards {
         XCTAssertEqual(try shard(of: owner).deployments?["app"]?.versions.map(\.buildID), ["1"])
     }
 
+    func test_aVersionThatIsReplacedDuringTheSurveyIsNotDeleted() throws {
+        let groups = try spread()
+        let (home, other) = (try shard(of: groups[0]), try leader(of: groups[1]))
+        try setCurrent("1")
+        try start(id("order", ownedBy: groups[1]))
+        try work(at: other)
+        let caller = TestCaller(of: try leader(), network, host: "operator")
+        defer { caller.end() }
+        for machine in replicas(of: groups[0]) { network.block(other.loop.host, machine.loop.host) }
+        var answer: Result<[UInt8], GRPCStatus>?
+        let deletion = Temporal.DeleteWorkerDeploymentVersionRequest(
+            namespace: namespace, deploymentVersion: version("1"))
+        caller.ask(type(of: deletion).methodPath, deletion.encoded()) { answer = $0 }
+        letTimePass(.milliseconds(100))
+        var change = Temporal.SetWorkerDeploymentCurrentVersionRequest(namespace: namespace, deploymentName: "app")
+        (change.buildID, change.allowNoPollers, change.ignoreMissingTaskQueues) = ("2", true, true)
+        caller.ask(type(of: change).methodPath, change.encoded())
+        waitUntil("the home has replaced the version") { home.deployments?["app"]?.isActive("1") == false }
+        XCTAssertNil(answer)
+        network.healAll()
+        waitUntil("the deletion has its answer") { answer != nil }
+        XCTAssertThrowsError(try answer?.get()) {
+            XCTAssertEqual(($0 as? GRPCStatus)?.message.contains("current or ramping"), true, "\($0)")
+        }
+        XCTAssertEqual(try status(of: "1"), .draining)
+    }
+
     func test_aChildOnItsWayKeepsTheVersionOfItsEndedParent() throws {
         let groups = try spread()
         try setCurrent("1")

@@ -1,11 +1,13 @@
 import RaftoralBase
-import RaftoralEngine
 import RaftoralMessages
+import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralTransport
 import XCTest
 
 @_spi(Simulation) @testable import RaftoralCluster
+@testable import RaftoralEngine
+@testable import RaftoralFeatures
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 
@@ -100,10 +102,27 @@ final class SharedLimitTests: ClusterOfShards {
         for id in try startRuns(2, in: groups) { try finish(task(of: id)) }
     }
 
+    func testAReporterContinuesAfterAShortFreeze() throws {
+        let group = try spread()[1]
+        let (shard, workflows) = (try shard(of: group), try XCTUnwrap(leader(of: group).node).workflows)
+        let reporter = UsageReporter(shard, workflows.dispatcher, workflows.router)
+        defer { reporter.end() }
+        workflows.engine.namespaces.freeze([shard.number])
+        reporter.reportSoon()
+        workflows.engine.namespaces.thaw()
+        XCTAssertNil(shard.usageNotes?.changedKeys)
+        reporter.report()
+        XCTAssertEqual(shard.usageNotes?.changedKeys, [], "a report has taken the notes")
+    }
+
     // MARK: - Activities
 
     private func schedule(keys: [String], in group: GroupID) throws {
-        try start(id("jobs", ownedBy: group))
+        try schedule(keys: keys, of: id("jobs", ownedBy: group))
+    }
+
+    private func schedule(keys: [String], of workflowID: String) throws {
+        try start(workflowID)
         let commands = keys.enumerated().map { number, key -> Temporal.Command.Attributes in
             var activity = Temporal.ScheduleActivityTaskCommandAttributes(
                 activityID: "\(key)/\(number)", activityType: .init(name: "work"), taskQueue: .init(name: "a"),
@@ -134,6 +153,25 @@ final class SharedLimitTests: ClusterOfShards {
             XCTAssertLessThan(world.now - began, .seconds(3))
         }
         try expect(running: 301, waiting: 297)
+    }
+
+    func testTheActivitiesOfStraysDoNotCountAsWaiting() throws {
+        try addSpares(1)
+        try register(namespace)
+        try limit(.init(taskQueue: "a", count: 1))
+        let ranges = HashRange.parts(2)
+        for (range, keys) in zip(ranges, [["a"], ["b", "c"]]) { try schedule(keys: keys, of: id("jobs", in: range)) }
+        try expect(running: 0, waiting: 3)
+        // A real halving would drop so few strays at once.
+        let home = try shard(of: .firstWorkflows)
+        (home.record.hashRange, home.record.hasStrays) = (ranges[0], true)
+        var answer: Result<ListLimitsResponse, GRPCStatus>?
+        try leader().node?.workflows.router?.call(
+            ListLimitsRequest(namespace: namespace), at: .namespace(namespace), timeout: nil
+        ) { answer = $0 }
+        waitUntil("the shard has answered") { answer != nil }
+        XCTAssertEqual(try answer?.get().limits.map(\.waitingCount), [1])
+        XCTAssertTrue(home.hasStrays)
     }
 
     // MARK: - Loans
@@ -213,16 +251,76 @@ final class SharedLimitTests: ClusterOfShards {
         XCTAssertEqual(try call(GetNamespaceUsageRequest(namespace: namespace)).runningCount, 5)
     }
 
+    private func fill(_ id: String, byteCount: Int) throws {
+        try call(
+            Temporal.SignalWorkflowExecutionRequest(
+                namespace: namespace, workflowExecution: .init(workflowID: id), signalName: "fill",
+                input: Temporal.payloads(text: String(repeating: "x", count: byteCount))))
+    }
+
+    /// Starts workflows until each group has refused one, and returns the bytes of all. Each start comes a tick after the last.
+    private func startUntilRefused(in groups: [GroupID], with text: String, line: UInt = #line) throws -> Int64 {
+        for group in groups {
+            expectRefusal(text, line: line) {
+                for number in 0..<100 {
+                    try start(id("run\(number)", ownedBy: group))
+                    letTimePass(.milliseconds(limits.raft.tickMilliseconds + 10))
+                }
+            }
+        }
+        return try groups.reduce(0) { try $0 + shard(of: $1).storedByteCount }
+    }
+
+    func testOneShardMayUseAllBytesAndOnlyItsLastStartCrossesTheQuota() throws {
+        let groups = try spread(groupCount: 3)
+        try quota(.storedBytes, 5_000)
+        let byteCount = try startUntilRefused(in: groups.reversed(), with: "stored histories")
+        XCTAssertGreaterThanOrEqual(byteCount, 5_000)
+        XCTAssertLessThan(byteCount - byteCount / Int64(max(1, try shard(of: groups[2]).runningCount)), 5_000)
+        let changes = { try groups.map { try self.shard(of: $0).record.allotment?.changedIndex } }
+        let before = try changes()
+        try fill(id("run0", ownedBy: groups[2]), byteCount: 100)
+        letTimePass(.seconds(3))
+        XCTAssertEqual(try changes(), before)
+        try quota(.storedBytes, 1 << 40)
+        for group in groups { try start(id("raised", ownedBy: group)) }
+        try quota(.storedBytes, 5_000)
+        for group in groups { expectRefusal("stored histories") { try start(id("lowered", ownedBy: group)) } }
+    }
+
+    func testTheQuotaOfBytesHoldsWhileTheHomeIsDown() throws {
+        let groups = try spread(groupCount: 3)
+        try quota(.storedBytes, 6_000)
+        letTimePass(.seconds(2))
+        for machine in replicas(of: groups[0]) { machine.end() }
+        let byteCount = try startUntilRefused(in: Array(groups[1...]), with: "waits for its share")
+        XCTAssertTrue((3_900..<6_000).contains(byteCount), "\(byteCount)")
+    }
+
+    func testStraysNeitherFillANamespaceNorEmptyIt() throws {
+        try addSpares(0)
+        try register(namespace)
+        for range in HashRange.parts(2) {
+            try start(id("order", in: range))
+            try fill(id("order", in: range), byteCount: 4_000)
+        }
+        try quota(.storedBytes, 10_000)
+        let home = try shard(of: .firstWorkflows)
+        let half = home.storedByteCount / 2
+        for group in [.firstWorkflows, try halve()] { try start(id("late", ownedBy: group)) }
+        let halved = Namespace(home.record)
+        (halved.record.hasStrays, halved.record.reportedByteCount) = (true, half)
+        for left in [2 * half, half + 100, half] {
+            halved.storedByteCount = left
+            XCTAssertEqual(halved.ownByteCount, half)
+        }
+    }
+
     func testTheBytesOfAllShardsFillTheNamespaceAndADeletionFreesIt() throws {
         let groups = try spread()
         try quota(.storedBytes, 10_000)
         let ids = try startRuns(2, in: groups)
-        for id in ids {
-            try call(
-                Temporal.SignalWorkflowExecutionRequest(
-                    namespace: namespace, workflowExecution: .init(workflowID: id), signalName: "fill",
-                    input: Temporal.payloads(text: String(repeating: "x", count: 6_000))))
-        }
+        for id in ids { try fill(id, byteCount: 6_000) }
         letTimePass(.seconds(1))
         for group in groups { expectRefusal("stored histories") { try start(id("late", ownedBy: group)) } }
         try call(

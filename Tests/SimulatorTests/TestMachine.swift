@@ -128,8 +128,8 @@ final class TestMachine {
         for _ in 0..<2 * Self.limits.node.storeEntryCount { XCTAssertTrue(put("filler", "")) }
     }
 
-    /// Makes a new cluster out of what the stopped machine has.
-    func recover(seed: UInt64 = 2) -> Result<NodeIdentity, NodeError>? {
+    /// Makes a new cluster out of what the stopped machine has, or else its group in the cluster of `peer`.
+    func recover(seed: UInt64 = 2, joining peer: HostPort? = nil) -> Result<NodeIdentity, NodeError>? {
         let recovery: ClusterRecovery
         do throws(NodeError) {
             recovery = try ClusterRecovery(
@@ -139,10 +139,14 @@ final class TestMachine {
             return .failure(error)
         }
         defer { recovery.close() }
+        if peer != nil { network.hostUp(loop.host) }
         let bound = LoopBound(recovery, to: loop)
         return offline { environment, address throws(NodeError) in
-            try await bound.value.carryOut(
-                address: address, disk: environment.disk, work: environment.work, randomSeed: seed)
+            let refounding = peer.map { Refounding(peers: [$0], environment: environment) }
+            defer { refounding?.close() }
+            return try await bound.value.carryOut(
+                address: address, through: refounding, disk: environment.disk, work: environment.work, randomSeed: seed
+            ).identity
         }
     }
 

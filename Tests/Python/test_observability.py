@@ -283,6 +283,7 @@ def test_reflection_describes_every_service(node):
         "raftoral.DiagnosisService", "raftoral.SignInService", "raftoral.ImportService", "raftoral.ExportService",
         "raftoral.RepairService", "raftoral.GroupService",
         "raftoral.MessageService",
+        "raftoral.ShardTransferService",
         "grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection", "grpc.reflection.v1alpha.ServerReflection",
         "temporal.api.workflowservice.v1.WorkflowService", "temporal.api.operatorservice.v1.OperatorService",
     }

@@ -971,8 +971,8 @@ extension ExecutionCommand {
     @inlinable package static func importSchedule(scheduleID: String = "", conflictToken: [UInt8] = [], state: Temporal.ScheduleState? = nil, info: Temporal.ScheduleInfo? = nil, cursorSeconds: Int64 = 0, running: ScheduledRun? = nil, outcome: ScheduleOutcome? = nil) -> Self {
         .importSchedule(.init(scheduleID: scheduleID, conflictToken: conflictToken, state: state, info: info, cursorSeconds: cursorSeconds, running: running, outcome: outcome))
     }
-    @inlinable package static func beginImport(id: String = "", source: String = "", query: String = "", closesNamespace: Bool = false, sourceRetentionMilliseconds: Int64 = 0) -> Self {
-        .beginImport(.init(id: id, source: source, query: query, closesNamespace: closesNamespace, sourceRetentionMilliseconds: sourceRetentionMilliseconds))
+    @inlinable package static func beginImport(id: String = "", source: String = "", query: String = "", closesNamespace: Bool = false, sourceRetentionMilliseconds: Int64 = 0, home: ImportJournal? = nil) -> Self {
+        .beginImport(.init(id: id, source: source, query: query, closesNamespace: closesNamespace, sourceRetentionMilliseconds: sourceRetentionMilliseconds, home: home))
     }
     @inlinable package static func updateImport(epoch: Epoch = 0, phase: JournalPhase = .unspecified, notes: [JournalNote] = []) -> Self {
         .updateImport(.init(epoch: epoch, phase: phase, notes: notes))
@@ -983,8 +983,8 @@ extension ExecutionCommand {
     @inlinable package static func markRun(epoch: Epoch = 0, execution: Temporal.WorkflowExecution, stage: RunStage = .free, problem: String = "") -> Self {
         .markRun(.init(epoch: epoch, execution: execution, stage: stage, problem: problem))
     }
-    @inlinable package static func holdRun(execution: Temporal.WorkflowExecution, holder: String = "", isForced: Bool = false) -> Self {
-        .holdRun(.init(execution: execution, holder: holder, isForced: isForced))
+    @inlinable package static func holdRun(execution: Temporal.WorkflowExecution, holder: String = "", isForced: Bool = false, blockedMessages: [Int64] = []) -> Self {
+        .holdRun(.init(execution: execution, holder: holder, isForced: isForced, blockedMessages: blockedMessages))
     }
     @inlinable package static func releaseRun(execution: Temporal.WorkflowExecution, importID: String = "") -> Self {
         .releaseRun(.init(execution: execution, importID: importID))

@@ -51,7 +51,6 @@ extension ExecutionCommand.HoldRun: TransferCommand {
     func receivers(from run: Execution) -> [RunName] { [.index(run.localParent)] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        if let reason = engine.scope.obstacleToExportMove { throw .precondition(reason) }
         let run = try engine.running(execution)
         if let hold = run.hold.current {
             if hold.stage == .exported, hold.holder.isExactly(holder) { return .done }
@@ -63,6 +62,10 @@ extension ExecutionCommand.HoldRun: TransferCommand {
         }
         if !isForced, let activity = activity(of: run, in: engine) {
             throw .notReady("workflow '\(execution.workflowID)' \(activity): try again when that has ended")
+        }
+        // No history says whether an unanswered message has acted.
+        guard Set(blockedMessages).isSuperset(of: run.outbox.remote.map(\.key.id)) else {
+            throw .notReady("workflow '\(execution.workflowID)' waits for the answer to a message to another group")
         }
         engine.update(run, &change) { $0.hold.begin(for: holder, &$1) }
         return .done

@@ -12,7 +12,23 @@ extension ImportJournal {
 
     package var isUnfinished: Bool { phase != .done && phase != .undone }
     /// Whether the import has yet to release or to delete its runs.
-    var holdsRuns: Bool { isUnfinished && phase != .released }
+    package var holdsRuns: Bool { isUnfinished && phase != .released }
+
+    /// What the journal of a shard becomes when it hears that of its home. Nil: the two contradict each other.
+    package func following(_ home: Self) -> Self? {
+        var next = self
+        if id != home.id {
+            guard home.epoch > epoch else { return nil }
+            next = home
+            (next.phase, next.deadlineMilliseconds, next.notes) = (.copying, 0, [])
+            next.clearCounts()
+        }
+        guard let phase = next.phase.following(home.phase) else { return nil }
+        (next.phase, next.epoch) = (phase, max(next.epoch, home.epoch))
+        return next
+    }
+
+    mutating func clearCounts() { (endedCount, heldCount, releasedCount) = (0, 0, 0) }
 
     fileprivate mutating func take(_ note: JournalNote) {
         let key = UTF8Key(note.key)
@@ -33,6 +49,15 @@ extension JournalPhase {
         for way in Self.ways {
             guard let from = way.firstIndex(of: self), let to = way.firstIndex(of: asked) else { continue }
             return to <= from + 1 ? way[max(from, to)] : nil
+        }
+        return nil
+    }
+
+    /// A shard skips phases, except those in which it releases or deletes its runs. Only its own leader ends these.
+    fileprivate func following(_ home: Self) -> Self? {
+        for way in Self.ways {
+            guard let from = way.firstIndex(of: self), let to = way.firstIndex(of: home) else { continue }
+            return way[from...max(from, to)].first { $0 == .releasing || $0 == .discarding } ?? way[max(from, to)]
         }
         return nil
     }
@@ -73,6 +98,15 @@ struct Imports {
         if isReleased { journal?.releasedCount += 1 }
     }
 
+    fileprivate func follow(_ home: ImportJournal) throws(ExecutionRejection) -> ExecutionResult {
+        guard let next = (journal ?? ImportJournal()).following(home) else {
+            throw .precondition(
+                "group \(engine.group) has a later state of the import into namespace '\(engine.scope.name)', in the phase "
+                    + "'\(journal?.phase ?? .unspecified)': repeat the command that has led to it")
+        }
+        return try save(next)
+    }
+
     fileprivate func save(_ new: ImportJournal) throws(ExecutionRejection) -> ExecutionResult {
         var byteCount = new.source.utf8.count + new.query.utf8.count
         for note in new.notes { byteCount += 32 + note.key.utf8.count + note.value.count }
@@ -90,7 +124,8 @@ extension ExecutionCommand.BeginImport: TransferCommand, RunlessCommand {
     var freesSpace: Bool { true }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        if let reason = engine.scope.obstacleToImport { throw .precondition(reason) }
+        guard engine.scope.isHome == (home == nil) else { throw .moved }
+        if let home { return try engine.imports.follow(home) }
         var journal = ImportJournal(
             id: id, source: source, query: query, phase: .copying, closesNamespace: closesNamespace,
             beganMilliseconds: change.now, sourceRetentionMilliseconds: max(0, sourceRetentionMilliseconds))
@@ -125,21 +160,5 @@ extension ExecutionCommand.UpdateImport: TransferCommand, RunlessCommand {
         for note in notes { journal.take(note) }
         if !journal.isUnfinished { journal.notes = [] }
         return try engine.imports.save(journal)
-    }
-}
-
-// One journal decides about all runs of an import, and no history says whether a message between groups has acted.
-extension Namespace {
-    package var obstacleToImport: String? {
-        guard isSpread else { return nil }
-        return
-            "namespace '\(name)' is spread over several groups, and takes no import: import into a namespace of one group, "
-            + "and then spread that with 'raftoral group split --halve'"
-    }
-
-    package var obstacleToExportMove: String? {
-        guard isSpread else { return nil }
-        return "namespace '\(name)' is spread over several groups, so its running workflows cannot move: "
-            + "export without --move, or let them end here. A move that began before can still be finished or undone"
     }
 }

@@ -63,7 +63,11 @@ struct Strays {
         namespace.record.reportedByteCount -= namespace.record.reportedByteCount / 2
         engine.namespaces.changed.insert(namespace.number)
         engine.changedIndex = change.index
-        if range.first != former.first { engine.droppedRows.recentEnds.append(namespace.number) }
+        if range.first != former.first {
+            engine.droppedRows.recentEnds.append(namespace.number)
+            // The counts of an import are the sums over all shards.
+            namespace.record.journal?.clearCounts()
+        }
         if engine.injectedBugs.dropsAnswersInSplit { engine.answers.removeAll { $0.namespace == namespace.number } }
         let functions = engine.cache.unorderedRuns.filter {
             $0.isSwiftWorkflow && $0.isRunning && $0.namespace === namespace && $0.isStray

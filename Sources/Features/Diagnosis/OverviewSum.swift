@@ -127,7 +127,13 @@ extension WorkflowProblem {
 
     /// The run that has waited longest stays the example.
     fileprivate mutating func add(_ other: Self) {
-        guard reason != .quota else { return }
+        // All shards report the same import, each with the deadline of its own runs.
+        if reason == .import, other.deadlineMilliseconds > 0,
+            deadlineMilliseconds == 0 || other.deadlineMilliseconds < deadlineMilliseconds
+        {
+            self = other
+        }
+        guard reason != .quota, reason != .import else { return }
         let (older, newer) = other.sinceMilliseconds < sinceMilliseconds ? (other, self) : (self, other)
         self = older
         count &+= newer.count

@@ -18,6 +18,8 @@ package struct ExportCalls: FeatureCalls {
             router.passInTurn($0, $1, by: \.pageToken, next: \.nextPageToken, inherit: uncut)
         }
         router.serve(calls.holdRun)
+        router.serve(calls.surveyFamilies)
+        router.serve { (call, request: CheckHoldRequest) in HoldCheck.answer(call, request, workflows) }
     }
 
     /// The name under which the move with this query holds its runs.
@@ -30,31 +32,70 @@ package struct ExportCalls: FeatureCalls {
     }
 
     private func exportRuns(_ call: any ServiceCall, _ request: ExportRunsRequest) {
-        if request.scope == .families || request.scope == .unheld,
-            let reason = workflows.engine.namespaces[request.namespaceName]?.obstacleToExportMove
-        {
-            return call.fail(.failedPrecondition, reason)
-        }
         let lists = VisibilityCalls(workflows: workflows)
         guard let filter = lists.filter(request.query, call) else { return }
         guard let position = try? ExportPosition(decoding: request.pageToken), position.encoded() == request.pageToken
         else { return workflows.read(for: call) { _ in call.refusePageToken(of: "runs to export") } }
-        lists.search(filter, in: request.namespaceName, for: call) { search, condition throws(StorageError) in
-            try ExportPage(request, from: position, search, condition).read().encoded()
+        let name = request.namespaceName
+        func read(_ survey: [UTF8Key: FamilyStanding]?) {
+            lists.search(filter, in: name, for: call) { search, condition throws(StorageError) in
+                try ExportPage(request, from: position, search, condition, survey: survey).read().encoded()
+            }
+        }
+        guard request.scope == .unheld || request.scope == .families && !request.query.isEmpty else { return read(nil) }
+        workflows.read(name, for: call) { namespace in
+            guard namespace.isSpread else { return read(nil) }
+            // The move has to find that workflow, and the schedule has to count it.
+            if let id = workflows.engine[Schedules.self]?.pausedStarter(in: namespace) {
+                return call.failAsUnavailableEverywhere(
+                    "the paused schedule '\(id)' is still starting a workflow in another group: try again")
+            }
+            lists.search(filter, in: name, for: call) { search, condition throws(StorageError) in
+                try ExportPage(request, from: position, search, condition).nextRoots()
+            } completion: {
+                survey(.init(shardNamespace: name, query: request.query, roots: $0), for: call, then: read)
+            }
+        }
+    }
+
+    /// Any shard may have members of a family.
+    private func survey(
+        _ request: SurveyFamiliesRequest, for call: any ServiceCall,
+        then proceed: @escaping ([UTF8Key: FamilyStanding]) -> Void
+    ) {
+        guard !request.roots.isEmpty else { return proceed([:]) }
+        workflows.router?.callShards(of: request.shardNamespace, timeout: workflows.patience(of: call)) { _ in
+            request
+        } completion: { result in
+            guard let shards = call.accept(ofPeer: result) else { return }
+            let roots = request.roots.map { UTF8Key($0) }
+            proceed(Dictionary(shards.flatMap { zip(roots, $0.answer.families) }) { $0.adding($1) })
+        }
+    }
+
+    private func surveyFamilies(_ call: any ServiceCall, _ request: SurveyFamiliesRequest) {
+        guard request.roots.count <= ExportPage.surveyedFamilyCountMax else {
+            return call.fail(.invalidArgument, "a call has up to \(ExportPage.surveyedFamilyCountMax) roots")
+        }
+        let lists = VisibilityCalls(workflows: workflows)
+        guard let filter = lists.filter(request.query, call) else { return }
+        lists.search(filter, in: request.shardNamespace, for: call) { search, condition throws(StorageError) in
+            let families = try Families(of: request.query, search, condition)
+            return try SurveyFamiliesResponse(families: request.roots.map(families.standing)).encoded()
         }
     }
 
     /// A parent is held before its children. Otherwise it could end, and its parent close policy would not reach them.
     private func holdRun(_ call: any ServiceCall, _ request: HoldRunRequest) {
-        let namespace = request.namespaceName
+        let (namespace, holder) = (request.namespaceName, Self.holder(request.query))
         workflows.read(.init(workflowID: request.workflowID, runID: request.runID), in: namespace, for: call) { run in
+            let check = HoldCheck(of: run, for: holder)
             let command = ExecutionCommand.holdRun(
-                execution: run.execution, holder: Self.holder(request.query), isForced: request.isForced)
-            guard let index = run.state.parent?.run else { return hold(command, in: namespace, for: call) }
-            workflows.runs.lookUp(.index(index), in: namespace, for: call) { parent in
-                guard let parent, parent.isRunning, !parent.isHeld else {
-                    return hold(command, in: namespace, for: call)
-                }
+                execution: run.execution, holder: holder, isForced: request.isForced, blockedMessages: check.messageIDs)
+            let proceed = { check.ask(workflows, for: call) { hold(command, in: namespace, for: call) } }
+            guard run.localParent > 0 else { return proceed() }
+            workflows.runs.lookUp(.index(run.localParent), in: namespace, for: call) { parent in
+                guard let parent, parent.isRunning, !parent.isHeld else { return proceed() }
                 call.fail(.failedPrecondition, "its parent '\(parent.request.workflowID)' is not held yet")
             }
         }

@@ -12,6 +12,8 @@ import RaftoralWorkflows
 final class ExportPage {
     /// The runs that one page of an export scans, including those of other namespaces.
     private static let scannedCountMax: Int64 = 20_000
+    /// The families about which one page of a move asks the other shards.
+    static let surveyedFamilyCountMax = 500
     /// The description and the buffered events of an exported run, with the heartbeat details of its activities.
     private static let descriptionByteCountMax = 3 << 20
     /// With one description more, a page still fits into the 4 MiB that clients accept.
@@ -24,23 +26,25 @@ final class ExportPage {
     private var position: ExportPosition
     private var page = ExportRunsResponse()
     private var room = ExportPage.pageByteCount
-    /// Whether a family is selected, by the workflow id of its root.
-    private var families: [UTF8Key: Bool] = [:]
-    /// Whether a run that the first parameter names meets the condition.
-    private let check: StateStatement
+    private let families: Families
+    /// By the workflow id of the root.
+    private var standings: [UTF8Key: FamilyStanding]
+    private let isSurveyed: Bool
 
-    init(_ request: ExportRunsRequest, from position: ExportPosition, _ search: RunSearch, _ condition: Condition)
-        throws(StorageError)
-    {
+    /// - Parameter survey: what all shards have said about `nextRoots`. The page ends before a run of any other family.
+    init(
+        _ request: ExportRunsRequest, from position: ExportPosition, _ search: RunSearch, _ condition: Condition,
+        survey: [UTF8Key: FamilyStanding]? = nil
+    ) throws(StorageError) {
         (self.search, self.position) = (search, position)
         (scope, holder) = (request.scope, ExportCalls.holder(request.query))
+        (standings, isSurveyed) = (survey ?? [:], survey != nil)
         reader = RunReader(search.database, group: search.scope.group)
-        check = try search.database.prepare(
-            sql: "SELECT 1 FROM run_states AS r NOT INDEXED WHERE run = \(StateValue.null) AND \(condition.sql)")
+        families = try Families(of: request.query, search, condition)
+        if position.last == 0 { self.position.last = try search.database.number("SELECT max(run) FROM run_states") }
     }
 
     func read() throws(StorageError) -> ExportRunsResponse {
-        if position.last == 0 { position.last = try search.database.number("SELECT max(run) FROM run_states") }
         if position.nextEventID > 0 {
             // The caller may have made the token, so the run need not be of this namespace.
             let count = try search.database.number(
@@ -62,28 +66,47 @@ final class ExportPage {
 
     // MARK: - Selecting
 
-    private func addRuns() throws(StorageError) {
+    private func nextRows() throws(StorageError) -> StateStatement {
         let running: SQL =
             "INDEXED BY states_by_end WHERE namespace = \(search.namespace) AND closed_ms = \(RunTables.openMilliseconds) AND"
         let source: SQL = scope == .held || scope == .unheld ? running : "NOT INDEXED WHERE"
-        let rows = try search.database.prepare(
+        return try search.database.prepare(
             sql: """
                 SELECT run, namespace = \(search.namespace) AND closed_ms >= \(search.scope.expiryMilliseconds),
                 coalesce(root_id, workflow_id), workflow_id, run_id FROM run_states \(source)
                 run > \(position.after) AND run <= \(position.last) ORDER BY run
                 """)
+    }
+
+    private func isPresent(_ row: StateStatement) -> Bool {
+        row.integer(1) != 0 && search.scope.owned.contains(id: row.text(3))
+    }
+
+    /// The families of the runs that the page may have.
+    func nextRoots() throws(StorageError) -> [String] {
+        let rows = try nextRows()
+        defer { rows.reset() }
+        var roots: Set<UTF8Key> = []
+        for _ in 0..<Self.scannedCountMax {
+            guard roots.count < Self.surveyedFamilyCountMax, try rows.step() else { break }
+            if isPresent(rows) { roots.insert(UTF8Key(rows.text(2))) }
+        }
+        return roots.ordered().map(\.text)
+    }
+
+    private func addRuns() throws(StorageError) {
+        let rows = try nextRows()
         defer { rows.reset() }
         for _ in 0..<Self.scannedCountMax {
             guard try rows.step() else {
                 position.after = position.last
                 return
             }
+            if isSurveyed, isPresent(rows), standings[UTF8Key(rows.text(2))] == nil { return }
             position.after = rows.integer(0)
-            guard rows.integer(1) != 0, search.scope.owned.contains(id: rows.text(3)),
-                try selects(position.after, root: rows.text(2))
-            else { continue }
+            guard isPresent(rows), try selects(position.after, root: rows.text(2)) else { continue }
             var problem: String? = "its state is damaged: run 'raftoral cluster verify'"
-            let found = try run(position.after)
+            let found = try families.run(position.after)
             if let found { problem = try add(found, root: rows.text(2)) }
             if let problem {
                 let omitted = HeldRun(workflowID: rows.text(3), runID: rows.text(4), problem: problem)
@@ -94,42 +117,18 @@ final class ExportPage {
         }
     }
 
-    private func run(_ index: Int64) throws(StorageError) -> Execution? {
-        let found = try reader.runWithoutEvents(LogIndex(UInt64(clamping: index)))
-        return try? found?.get()
-    }
-
-    private func matches(_ index: Int64) throws(StorageError) -> Bool {
-        try check.bind([.integer(index)])
-        defer { check.reset() }
-        return try check.step()
-    }
-
     private func selects(_ index: Int64, root: String) throws(StorageError) -> Bool {
         if scope == .held { return true }
-        if try matches(index) { return true }
+        if try families.matches(index) { return true }
         guard scope != .unspecified else { return false }
-        if let known = families[UTF8Key(root)] { return known }
-        let isSelected = try hasRunningMember(root) { member throws(StorageError) in
-            if try matches(member) { return true }
-            return try run(member)?.state.hold?.holder == holder
-        }
-        families[UTF8Key(root)] = isSelected
-        return isSelected
+        return try standing(of: root).isSelected
     }
 
-    private func hasRunningMember(_ root: String, where test: (Int64) throws(StorageError) -> Bool) throws(StorageError)
-        -> Bool
-    {
-        let members = try search.database.statement(
-            """
-            SELECT run FROM run_states INDEXED BY states_by_workflow WHERE namespace = ?1 AND workflow_id = ?2 AND closed_ms = ?3
-            UNION ALL SELECT run FROM run_states INDEXED BY states_by_root WHERE namespace = ?1 AND root_id = ?2 AND closed_ms = ?3
-            """)
-        try members.bind([.integer(search.namespace), .text(root), .integer(RunTables.openMilliseconds)])
-        defer { members.reset() }
-        while try members.step() { if try test(members.integer(0)) { return true } }
-        return false
+    private func standing(of root: String) throws(StorageError) -> FamilyStanding {
+        if let known = standings[UTF8Key(root)] { return known }
+        let family = try families.standing(of: root)
+        standings[UTF8Key(root)] = family
+        return family
     }
 
     // MARK: - Reading a run
@@ -141,9 +140,7 @@ final class ExportPage {
         if run.isSwiftWorkflow, run.isRunning {
             page.swiftCount += 1
             guard scope == .unheld else { return nil }
-            let isMixed = try hasRunningMember(root) { member throws(StorageError) in
-                try self.run(member)?.isSwiftWorkflow == false
-            }
+            let isMixed = try standing(of: root).hasMovable
             return isMixed ? "it is a Swift workflow, so its family cannot leave: let it end" : nil
         }
         var result = TransferredRun(workflowID: run.request.workflowID, runID: run.state.runID)
@@ -171,6 +168,7 @@ final class ExportPage {
         let losesMessage = run.state.undeliveredMessages.contains {
             switch $0.content {
             case .signal, .cancel, .parentClosed: scope == .families && !run.isRunning
+            case .startChild: scope == .families && !run.isRunning && run.state.hasRemoteMessages
             default: false
             }
         }

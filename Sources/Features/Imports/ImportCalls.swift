@@ -49,8 +49,15 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
             intake.change(request.runs, to: .resolved, in: request.namespaceName, for: call) {
                 request.deletes ? .discardRun(execution: $0.execution) : .releaseRun(execution: $0.execution)
             }
-        }.whenSpread = { [unowned router] in router.resolveInShards($0, $1) }
+        }
+        router.divide(\MarkRunsRequest.runs, by: \.workflowID)
+        router.divide(\ResolveHeldRunsRequest.runs, by: \.workflowID)
+        router.serve { (call, request: SyncImportRequest) in
+            ShardJournals(workflows: workflows, namespace: request.shardNamespace).answer(call, request)
+        }
     }
+
+    private var journals: ShardJournals { ShardJournals(workflows: workflows, namespace: namespace) }
 
     private func begin(_ call: any ServiceCall, _ request: BeginImportRequest) {
         guard call.accept(unless: request.source.isEmpty ? "source is empty: say where the runs come from" : nil) else {
@@ -64,7 +71,7 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
 
     private func get(_ call: any ServiceCall, _: GetImportRequest) {
         workflows.read(namespace, for: call) {
-            call.respond(ImportRecord($0.record.journal ?? ImportJournal(), in: namespace))
+            report($0.record.journal ?? ImportJournal(), isChanged: false, to: call)
         }
     }
 
@@ -75,14 +82,32 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
         let command = ExecutionCommand.updateImport(
             epoch: request.epoch, phase: JournalPhase(rawValue: request.phase.rawValue),
             notes: request.notes.map { JournalNote(key: $0.key, value: $0.value) })
-        changeJournal(by: command, for: call)
+        guard request.phase != .unspecified, journals.areSeveral else { return changeJournal(by: command, for: call) }
+        // A decision has to be later than the runs in all shards, or a restore could have it without them.
+        workflows.read(namespace, for: call) { home in
+            journals.sync(with: home.record.journal, for: call) {
+                if call.accept(ofPeer: $0) != nil { changeJournal(by: command, for: call) }
+            }
+        }
     }
 
     private func changeJournal(by command: ExecutionCommand, for call: any ServiceCall) {
-        execute(command, for: call) { result in
-            guard case .journal(let journal) = result else { return nil }
+        workflows.dispatcher.propose(command, in: namespace, by: call.principal) { result in
+            guard case .success(.journal(let journal)) = result else { return call.respond(to: result) { _ in nil } }
             node.reconcileSoon()
-            return ImportRecord(journal, in: namespace)
+            report(journal, isChanged: true, to: call)
+        }
+    }
+
+    /// A change returns when all shards have it, so none of them is still open, or still takes the runs of an earlier command.
+    private func report(_ journal: ImportJournal, isChanged: Bool, to call: any ServiceCall) {
+        guard !journal.id.isEmpty, journals.areSeveral else {
+            return call.respond(ImportRecord(journal, in: namespace))
+        }
+        journals.sync(with: isChanged ? journal : nil, for: call) {
+            if let shards = call.accept(ofPeer: $0) {
+                call.respond(ImportRecord(journal.summing(shards), in: namespace))
+            }
         }
     }
 

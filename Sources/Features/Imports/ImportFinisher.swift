@@ -15,16 +15,40 @@ final class ImportFinisher: GroupService {
     private unowned let workflows: Workflows
     private let group: any Group
     private var busy: Set<Namespace.Number> = []
+    /// The shards that are asking their homes for the phase.
+    private var asking: Set<Namespace.Number> = []
+    private var askAt: Nanoseconds = 0
 
     init(_ workflows: Workflows) { (self.workflows, group) = (workflows, workflows.group) }
 
     func reconcile(now: Nanoseconds) {
         guard group.isLeader else { return }
+        let asksHomes = now >= askAt
+        if asksHomes { askAt = now + .seconds(1) }
         for namespace in workflows.engine.namespaces.importing {
-            guard let journal = namespace.record.journal, journal.phase == .releasing || journal.phase == .discarding,
-                busy.insert(namespace.number).inserted
-            else { continue }
-            finish(journal, in: namespace, after: 0, storedIndex: workflows.engine.changedIndex)
+            guard let journal = namespace.record.journal, !busy.contains(namespace.number) else { continue }
+            if journal.phase == .releasing || journal.phase == .discarding {
+                busy.insert(namespace.number)
+                finish(journal, in: namespace, after: 0, storedIndex: workflows.engine.changedIndex)
+            } else if !namespace.isHome, asksHomes, asking.insert(namespace.number).inserted {
+                ShardJournals(workflows: workflows, namespace: namespace.name).catchUp { [self] in
+                    asking.remove(namespace.number)
+                }
+            }
+        }
+    }
+
+    /// The home ends the phase last, so its journal speaks for all shards.
+    private func endPhase(of journal: ImportJournal, in namespace: Namespace) {
+        let end = ExecutionCommand.updateImport(
+            epoch: journal.epoch, phase: journal.phase == .releasing ? .released : .undone)
+        let propose = { [self] in group.propose(end, in: namespace.name) { [self] _ in busy.remove(namespace.number) } }
+        guard namespace.isSpread, namespace.isHome else { return propose() }
+        guard group.node.phase != .stopped else { return }
+        ShardJournals(workflows: workflows, namespace: namespace.name).sync(with: journal) { [self] result in
+            let others = try? result.get().dropFirst()
+            if others?.allSatisfy({ $0.id == journal.id && !$0.holdsRuns }) == true { return propose() }
+            busy.remove(namespace.number)
         }
     }
 
@@ -42,10 +66,7 @@ final class ImportFinisher: GroupService {
                 busy.remove(number)
                 return
             }
-            guard let next = rows.last?.run else {
-                let end = ExecutionCommand.updateImport(epoch: journal.epoch, phase: releases ? .released : .undone)
-                return group.propose(end, in: namespace.name) { [self] _ in busy.remove(number) }
-            }
+            guard let next = rows.last?.run else { return endPhase(of: journal, in: namespace) }
             var leftCount = rows.count
             for row in rows {
                 let command: ExecutionCommand =

@@ -59,6 +59,11 @@ final class RunIntake: GroupService {
         }
         router.serve { [self] (call, request: CheckRunsRequest) in check(call, request) }
         router.serve { [self] (call, request: ImportRunsRequest) in importRuns(call, request) }
+        router.locate { (request: UploadRunRequest) in
+            .hash(StableHash.workflow(request.workflowID, in: request.namespaceName))
+        }
+        router.divide(\CheckRunsRequest.runs, by: \.workflowID, uploaded: \.workflowID)
+        router.divide(\ImportRunsRequest.runs, by: \.workflowID, uploaded: \.workflowID)
     }
 
     private func check(_ call: any ServiceCall, _ request: CheckRunsRequest) {
@@ -67,7 +72,6 @@ final class RunIntake: GroupService {
         workflows.read(for: call) { [self] engine in
             guard !engine.hasMoved(name) else { return call.failAsMoved() }
             let (namespace, number) = (engine.namespaces[name], engine.namespaces[name]?.number)
-            if let reason = namespace?.obstacleToImport { return call.fail(.failedPrecondition, reason) }
             let quota = namespace?.reachedQuota().flatMap { namespace?.explanation(of: $0) }.map {
                 "\($0.cause) \($0.remedy)"
             }
@@ -111,13 +115,8 @@ final class RunIntake: GroupService {
         guard call.accept(unless: isNamed ? nil : "each run needs a valid workflow_id and run_id"),
             let call = admit(call, byteCounts: runs.map(\.problem.utf8.count))
         else { return }
-        let shard = workflows.engine.namespaces[namespace]
         let changes = runs.map {
-            shard?.owns(id: $0.workflowID) == false
-                ? RunChange(
-                    workflowID: $0.workflowID, result: ImportResult(refusing: "another group has the run"), commands: []
-                )
-                : RunChange(workflowID: $0.workflowID, result: ImportResult(outcome: outcome), commands: [command($0)])
+            RunChange(workflowID: $0.workflowID, result: ImportResult(outcome: outcome), commands: [command($0)])
         }
         propose(changes, in: namespace, for: call)
     }
@@ -172,7 +171,11 @@ final class RunIntake: GroupService {
     }
 
     private func propose(_ changes: [RunChange], in namespace: String, for call: any ServiceCall) {
-        let zones = workflows.engine.zones
+        let (zones, shard) = (workflows.engine.zones, workflows.engine.namespaces[namespace])
+        let changes = changes.map {
+            shard?.owns(id: $0.workflowID) == false
+                ? RunChange(workflowID: $0.workflowID, result: ImportResult(refusing: "another group has the run")) : $0
+        }
         guard let zone = changes.compactMap(\.zone).first(where: { zones.rules(of: $0) == nil }) else {
             return RunProposals(changes, in: namespace, for: call, workflows.group, admission).advance()
         }

@@ -104,6 +104,8 @@ extension ExecutionRejection {
     /// Returns nil if the rejection concerns the whole call, as a stale epoch does.
     fileprivate func problem(ofRunIn command: ExecutionCommand) -> String? {
         if case .resetPiece = command { return nil }
+        // The caller repeats the call, and by then the shard may have a larger share of the quota.
+        if self == .awaitsRoom { return nil }
         switch self {
         case .invalid(let reason), .exists(let reason), .exhausted(let reason), .notFound(let reason): return reason
         case .precondition(let reason):

@@ -60,7 +60,21 @@ extension FilterSyntax.Comparison {
     }
 }
 
+extension ScheduleProgress {
+    /// An imported run of another shard reports its release, by which it counts as running, and later its end.
+    fileprivate func hasHeardEnd(of run: ScheduledRun) -> Bool {
+        running == nil && remote?.heard.contains { $0.firstRunID == run.firstRunID } == true
+    }
+}
+
 extension Schedules {
+    /// The id of a paused schedule whose start of a workflow in another shard has no answer yet.
+    func pausedStarter(in namespace: Namespace) -> String? {
+        (senders[namespace.number] ?? [:]).values.ordered().compactMap { self[$0] }.first {
+            $0.progress.state.paused && $0.progress.order?.action != nil
+        }?.id
+    }
+
     /// The conflict token makes a repeated entry fail, which would otherwise set the cursor back.
     func apply(_ moved: ExecutionCommand.ImportSchedule, _ entry: ScheduleEntry, _ engine: ExecutionMachine)
         throws(ExecutionRejection)
@@ -68,8 +82,9 @@ extension Schedules {
         let old = try find(moved.scheduleID, entry)
         var (schedule, progress) = (old, old.progress)
         guard progress.state.paused, moved.conflictToken == progress.conflictToken,
-            // A later check finds out if a workflow of another shard has ended.
-            moved.running.map({ !entry.namespace.owns(id: $0.workflowID) || engine.isRunning($0) }) ?? true
+            moved.running.map({
+                entry.namespace.owns(id: $0.workflowID) ? engine.isRunning($0) : !progress.hasHeardEnd(of: $0)
+            }) ?? true
         else { throw .precondition("schedule '\(old.id)' has changed, or its workflow has ended: read both again") }
         // Numbers from outside must not overflow later.
         func count(_ number: Int64) -> Int64 { min(max(number, 0), 1 << 40) }

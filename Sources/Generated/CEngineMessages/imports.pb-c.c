@@ -876,7 +876,7 @@ const ProtobufCMessageDescriptor raftoral__engine__run_transfer__descriptor =
   (ProtobufCMessageInit) raftoral__engine__run_transfer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__begin_import__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__begin_import__field_descriptors[6] =
 {
   {
     "id",
@@ -938,9 +938,22 @@ static const ProtobufCFieldDescriptor raftoral__engine__begin_import__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "home",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BeginImport, home),
+    &raftoral__engine__import_journal__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__begin_import__field_indices_by_name[] = {
   3,   /* field[3] = closes_namespace */
+  5,   /* field[5] = home */
   0,   /* field[0] = id */
   2,   /* field[2] = query */
   1,   /* field[1] = source */
@@ -949,7 +962,7 @@ static const unsigned raftoral__engine__begin_import__field_indices_by_name[] = 
 static const ProtobufCIntRange raftoral__engine__begin_import__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__begin_import__descriptor =
 {
@@ -959,7 +972,7 @@ const ProtobufCMessageDescriptor raftoral__engine__begin_import__descriptor =
   "Raftoral__Engine__BeginImport",
   "raftoral.engine",
   sizeof(Raftoral__Engine__BeginImport),
-  5,
+  6,
   raftoral__engine__begin_import__field_descriptors,
   raftoral__engine__begin_import__field_indices_by_name,
   1,  raftoral__engine__begin_import__number_ranges,
@@ -1274,7 +1287,7 @@ const ProtobufCMessageDescriptor raftoral__engine__mark_run__descriptor =
   (ProtobufCMessageInit) raftoral__engine__mark_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__hold_run__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__hold_run__field_descriptors[4] =
 {
   {
     "execution",
@@ -1312,8 +1325,21 @@ static const ProtobufCFieldDescriptor raftoral__engine__hold_run__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "blocked_messages",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__HoldRun, n_blocked_messages),
+    offsetof(Raftoral__Engine__HoldRun, blocked_messages),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__hold_run__field_indices_by_name[] = {
+  3,   /* field[3] = blocked_messages */
   0,   /* field[0] = execution */
   1,   /* field[1] = holder */
   2,   /* field[2] = is_forced */
@@ -1321,7 +1347,7 @@ static const unsigned raftoral__engine__hold_run__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__engine__hold_run__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__hold_run__descriptor =
 {
@@ -1331,7 +1357,7 @@ const ProtobufCMessageDescriptor raftoral__engine__hold_run__descriptor =
   "Raftoral__Engine__HoldRun",
   "raftoral.engine",
   sizeof(Raftoral__Engine__HoldRun),
-  3,
+  4,
   raftoral__engine__hold_run__field_descriptors,
   raftoral__engine__hold_run__field_indices_by_name,
   1,  raftoral__engine__hold_run__number_ranges,

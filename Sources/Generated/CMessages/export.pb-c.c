@@ -232,6 +232,321 @@ void   raftoral__hold_run_response__free_unpacked
   assert(message->base.descriptor == &raftoral__hold_run_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__survey_families_request__init
+                     (Raftoral__SurveyFamiliesRequest         *message)
+{
+  static const Raftoral__SurveyFamiliesRequest init_value = RAFTORAL__SURVEY_FAMILIES_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__survey_families_request__get_packed_size
+                     (const Raftoral__SurveyFamiliesRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__survey_families_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__survey_families_request__pack
+                     (const Raftoral__SurveyFamiliesRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__survey_families_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__survey_families_request__pack_to_buffer
+                     (const Raftoral__SurveyFamiliesRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__survey_families_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SurveyFamiliesRequest *
+       raftoral__survey_families_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SurveyFamiliesRequest *)
+     protobuf_c_message_unpack (&raftoral__survey_families_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__survey_families_request__free_unpacked
+                     (Raftoral__SurveyFamiliesRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__survey_families_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__survey_families_response__init
+                     (Raftoral__SurveyFamiliesResponse         *message)
+{
+  static const Raftoral__SurveyFamiliesResponse init_value = RAFTORAL__SURVEY_FAMILIES_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__survey_families_response__get_packed_size
+                     (const Raftoral__SurveyFamiliesResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__survey_families_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__survey_families_response__pack
+                     (const Raftoral__SurveyFamiliesResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__survey_families_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__survey_families_response__pack_to_buffer
+                     (const Raftoral__SurveyFamiliesResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__survey_families_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SurveyFamiliesResponse *
+       raftoral__survey_families_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SurveyFamiliesResponse *)
+     protobuf_c_message_unpack (&raftoral__survey_families_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__survey_families_response__free_unpacked
+                     (Raftoral__SurveyFamiliesResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__survey_families_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__family_standing__init
+                     (Raftoral__FamilyStanding         *message)
+{
+  static const Raftoral__FamilyStanding init_value = RAFTORAL__FAMILY_STANDING__INIT;
+  *message = init_value;
+}
+size_t raftoral__family_standing__get_packed_size
+                     (const Raftoral__FamilyStanding *message)
+{
+  assert(message->base.descriptor == &raftoral__family_standing__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__family_standing__pack
+                     (const Raftoral__FamilyStanding *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__family_standing__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__family_standing__pack_to_buffer
+                     (const Raftoral__FamilyStanding *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__family_standing__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__FamilyStanding *
+       raftoral__family_standing__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__FamilyStanding *)
+     protobuf_c_message_unpack (&raftoral__family_standing__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__family_standing__free_unpacked
+                     (Raftoral__FamilyStanding *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__family_standing__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__check_hold_request__init
+                     (Raftoral__CheckHoldRequest         *message)
+{
+  static const Raftoral__CheckHoldRequest init_value = RAFTORAL__CHECK_HOLD_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__check_hold_request__get_packed_size
+                     (const Raftoral__CheckHoldRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__check_hold_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__check_hold_request__pack
+                     (const Raftoral__CheckHoldRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__check_hold_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__check_hold_request__pack_to_buffer
+                     (const Raftoral__CheckHoldRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__check_hold_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__CheckHoldRequest *
+       raftoral__check_hold_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__CheckHoldRequest *)
+     protobuf_c_message_unpack (&raftoral__check_hold_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__check_hold_request__free_unpacked
+                     (Raftoral__CheckHoldRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__check_hold_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__check_hold_response__init
+                     (Raftoral__CheckHoldResponse         *message)
+{
+  static const Raftoral__CheckHoldResponse init_value = RAFTORAL__CHECK_HOLD_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__check_hold_response__get_packed_size
+                     (const Raftoral__CheckHoldResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__check_hold_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__check_hold_response__pack
+                     (const Raftoral__CheckHoldResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__check_hold_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__check_hold_response__pack_to_buffer
+                     (const Raftoral__CheckHoldResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__check_hold_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__CheckHoldResponse *
+       raftoral__check_hold_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__CheckHoldResponse *)
+     protobuf_c_message_unpack (&raftoral__check_hold_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__check_hold_response__free_unpacked
+                     (Raftoral__CheckHoldResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__check_hold_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__sync_import_request__init
+                     (Raftoral__SyncImportRequest         *message)
+{
+  static const Raftoral__SyncImportRequest init_value = RAFTORAL__SYNC_IMPORT_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__sync_import_request__get_packed_size
+                     (const Raftoral__SyncImportRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__sync_import_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__sync_import_request__pack
+                     (const Raftoral__SyncImportRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__sync_import_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__sync_import_request__pack_to_buffer
+                     (const Raftoral__SyncImportRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__sync_import_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SyncImportRequest *
+       raftoral__sync_import_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SyncImportRequest *)
+     protobuf_c_message_unpack (&raftoral__sync_import_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__sync_import_request__free_unpacked
+                     (Raftoral__SyncImportRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__sync_import_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__sync_import_response__init
+                     (Raftoral__SyncImportResponse         *message)
+{
+  static const Raftoral__SyncImportResponse init_value = RAFTORAL__SYNC_IMPORT_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__sync_import_response__get_packed_size
+                     (const Raftoral__SyncImportResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__sync_import_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__sync_import_response__pack
+                     (const Raftoral__SyncImportResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__sync_import_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__sync_import_response__pack_to_buffer
+                     (const Raftoral__SyncImportResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__sync_import_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SyncImportResponse *
+       raftoral__sync_import_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SyncImportResponse *)
+     protobuf_c_message_unpack (&raftoral__sync_import_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__sync_import_response__free_unpacked
+                     (Raftoral__SyncImportResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__sync_import_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor raftoral__export_runs_request__field_descriptors[4] =
 {
   {
@@ -598,6 +913,389 @@ const ProtobufCMessageDescriptor raftoral__hold_run_response__descriptor =
   (ProtobufCMessageInit) raftoral__hold_run_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__survey_families_request__field_descriptors[3] =
+{
+  {
+    "shard_namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SurveyFamiliesRequest, shard_namespace),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SurveyFamiliesRequest, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "roots",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__SurveyFamiliesRequest, n_roots),
+    offsetof(Raftoral__SurveyFamiliesRequest, roots),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__survey_families_request__field_indices_by_name[] = {
+  1,   /* field[1] = query */
+  2,   /* field[2] = roots */
+  0,   /* field[0] = shard_namespace */
+};
+static const ProtobufCIntRange raftoral__survey_families_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__survey_families_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SurveyFamiliesRequest",
+  "SurveyFamiliesRequest",
+  "Raftoral__SurveyFamiliesRequest",
+  "raftoral",
+  sizeof(Raftoral__SurveyFamiliesRequest),
+  3,
+  raftoral__survey_families_request__field_descriptors,
+  raftoral__survey_families_request__field_indices_by_name,
+  1,  raftoral__survey_families_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__survey_families_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__survey_families_response__field_descriptors[1] =
+{
+  {
+    "families",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__SurveyFamiliesResponse, n_families),
+    offsetof(Raftoral__SurveyFamiliesResponse, families),
+    &raftoral__family_standing__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__survey_families_response__field_indices_by_name[] = {
+  0,   /* field[0] = families */
+};
+static const ProtobufCIntRange raftoral__survey_families_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__survey_families_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SurveyFamiliesResponse",
+  "SurveyFamiliesResponse",
+  "Raftoral__SurveyFamiliesResponse",
+  "raftoral",
+  sizeof(Raftoral__SurveyFamiliesResponse),
+  1,
+  raftoral__survey_families_response__field_descriptors,
+  raftoral__survey_families_response__field_indices_by_name,
+  1,  raftoral__survey_families_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__survey_families_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__family_standing__field_descriptors[2] =
+{
+  {
+    "is_selected",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FamilyStanding, is_selected),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_movable",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FamilyStanding, has_movable),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__family_standing__field_indices_by_name[] = {
+  1,   /* field[1] = has_movable */
+  0,   /* field[0] = is_selected */
+};
+static const ProtobufCIntRange raftoral__family_standing__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__family_standing__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.FamilyStanding",
+  "FamilyStanding",
+  "Raftoral__FamilyStanding",
+  "raftoral",
+  sizeof(Raftoral__FamilyStanding),
+  2,
+  raftoral__family_standing__field_descriptors,
+  raftoral__family_standing__field_indices_by_name,
+  1,  raftoral__family_standing__number_ranges,
+  (ProtobufCMessageInit) raftoral__family_standing__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__check_hold_request__field_descriptors[6] =
+{
+  {
+    "shard_namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CheckHoldRequest, shard_namespace),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "holder",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CheckHoldRequest, holder),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CheckHoldRequest, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "parent_run",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CheckHoldRequest, parent_run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "child_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CheckHoldRequest, child_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "keys",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Raftoral__CheckHoldRequest, n_keys),
+    offsetof(Raftoral__CheckHoldRequest, keys),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__check_hold_request__field_indices_by_name[] = {
+  4,   /* field[4] = child_id */
+  1,   /* field[1] = holder */
+  5,   /* field[5] = keys */
+  3,   /* field[3] = parent_run */
+  0,   /* field[0] = shard_namespace */
+  2,   /* field[2] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__check_hold_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__check_hold_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.CheckHoldRequest",
+  "CheckHoldRequest",
+  "Raftoral__CheckHoldRequest",
+  "raftoral",
+  sizeof(Raftoral__CheckHoldRequest),
+  6,
+  raftoral__check_hold_request__field_descriptors,
+  raftoral__check_hold_request__field_indices_by_name,
+  1,  raftoral__check_hold_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__check_hold_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__check_hold_response__field_descriptors[1] =
+{
+  {
+    "obstacle",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CheckHoldResponse, obstacle),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__check_hold_response__field_indices_by_name[] = {
+  0,   /* field[0] = obstacle */
+};
+static const ProtobufCIntRange raftoral__check_hold_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__check_hold_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.CheckHoldResponse",
+  "CheckHoldResponse",
+  "Raftoral__CheckHoldResponse",
+  "raftoral",
+  sizeof(Raftoral__CheckHoldResponse),
+  1,
+  raftoral__check_hold_response__field_descriptors,
+  raftoral__check_hold_response__field_indices_by_name,
+  1,  raftoral__check_hold_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__check_hold_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__sync_import_request__field_descriptors[2] =
+{
+  {
+    "shard_namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncImportRequest, shard_namespace),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "journal",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncImportRequest, journal),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__sync_import_request__field_indices_by_name[] = {
+  1,   /* field[1] = journal */
+  0,   /* field[0] = shard_namespace */
+};
+static const ProtobufCIntRange raftoral__sync_import_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__sync_import_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SyncImportRequest",
+  "SyncImportRequest",
+  "Raftoral__SyncImportRequest",
+  "raftoral",
+  sizeof(Raftoral__SyncImportRequest),
+  2,
+  raftoral__sync_import_request__field_descriptors,
+  raftoral__sync_import_request__field_indices_by_name,
+  1,  raftoral__sync_import_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__sync_import_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__sync_import_response__field_descriptors[1] =
+{
+  {
+    "journal",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncImportResponse, journal),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__sync_import_response__field_indices_by_name[] = {
+  0,   /* field[0] = journal */
+};
+static const ProtobufCIntRange raftoral__sync_import_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__sync_import_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SyncImportResponse",
+  "SyncImportResponse",
+  "Raftoral__SyncImportResponse",
+  "raftoral",
+  sizeof(Raftoral__SyncImportResponse),
+  1,
+  raftoral__sync_import_response__field_descriptors,
+  raftoral__sync_import_response__field_indices_by_name,
+  1,  raftoral__sync_import_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__sync_import_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCEnumValue raftoral__export_scope__enum_values_by_number[4] =
 {
   { "EXPORT_SCOPE_UNSPECIFIED", "RAFTORAL__EXPORT_SCOPE__EXPORT_SCOPE_UNSPECIFIED", 0 },
@@ -671,5 +1369,58 @@ void raftoral__export_service__init (Raftoral__ExportService_Service *service,
 {
   protobuf_c_service_generated_init (&service->base,
                                      &raftoral__export_service__descriptor,
+                                     (ProtobufCServiceDestroy) destroy);
+}
+static const ProtobufCMethodDescriptor raftoral__shard_transfer_service__method_descriptors[3] =
+{
+  { "SurveyFamilies", &raftoral__survey_families_request__descriptor, &raftoral__survey_families_response__descriptor },
+  { "CheckHold", &raftoral__check_hold_request__descriptor, &raftoral__check_hold_response__descriptor },
+  { "SyncImport", &raftoral__sync_import_request__descriptor, &raftoral__sync_import_response__descriptor },
+};
+const unsigned raftoral__shard_transfer_service__method_indices_by_name[] = {
+  1,        /* CheckHold */
+  0,        /* SurveyFamilies */
+  2         /* SyncImport */
+};
+const ProtobufCServiceDescriptor raftoral__shard_transfer_service__descriptor =
+{
+  PROTOBUF_C__SERVICE_DESCRIPTOR_MAGIC,
+  "raftoral.ShardTransferService",
+  "ShardTransferService",
+  "Raftoral__ShardTransferService",
+  "raftoral",
+  3,
+  raftoral__shard_transfer_service__method_descriptors,
+  raftoral__shard_transfer_service__method_indices_by_name
+};
+void raftoral__shard_transfer_service__survey_families(ProtobufCService *service,
+                                                       const Raftoral__SurveyFamiliesRequest *input,
+                                                       Raftoral__SurveyFamiliesResponse_Closure closure,
+                                                       void *closure_data)
+{
+  assert(service->descriptor == &raftoral__shard_transfer_service__descriptor);
+  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__shard_transfer_service__check_hold(ProtobufCService *service,
+                                                  const Raftoral__CheckHoldRequest *input,
+                                                  Raftoral__CheckHoldResponse_Closure closure,
+                                                  void *closure_data)
+{
+  assert(service->descriptor == &raftoral__shard_transfer_service__descriptor);
+  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__shard_transfer_service__sync_import(ProtobufCService *service,
+                                                   const Raftoral__SyncImportRequest *input,
+                                                   Raftoral__SyncImportResponse_Closure closure,
+                                                   void *closure_data)
+{
+  assert(service->descriptor == &raftoral__shard_transfer_service__descriptor);
+  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__shard_transfer_service__init (Raftoral__ShardTransferService_Service *service,
+                                             Raftoral__ShardTransferService_ServiceDestroy destroy)
+{
+  protobuf_c_service_generated_init (&service->base,
+                                     &raftoral__shard_transfer_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }

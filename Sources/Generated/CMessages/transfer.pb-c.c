@@ -1589,7 +1589,7 @@ const ProtobufCMessageDescriptor raftoral__update_import_request__descriptor =
   (ProtobufCMessageInit) raftoral__update_import_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__import_runs_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__import_runs_request__field_descriptors[5] =
 {
   {
     "namespace",
@@ -1639,17 +1639,30 @@ static const ProtobufCFieldDescriptor raftoral__import_runs_request__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "workflow_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ImportRunsRequest, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__import_runs_request__field_indices_by_name[] = {
   1,   /* field[1] = epoch */
   0,   /* field[0] = namespace */
   2,   /* field[2] = runs */
   3,   /* field[3] = upload_id */
+  4,   /* field[4] = workflow_id */
 };
 static const ProtobufCIntRange raftoral__import_runs_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__import_runs_request__descriptor =
 {
@@ -1659,14 +1672,14 @@ const ProtobufCMessageDescriptor raftoral__import_runs_request__descriptor =
   "Raftoral__ImportRunsRequest",
   "raftoral",
   sizeof(Raftoral__ImportRunsRequest),
-  4,
+  5,
   raftoral__import_runs_request__field_descriptors,
   raftoral__import_runs_request__field_indices_by_name,
   1,  raftoral__import_runs_request__number_ranges,
   (ProtobufCMessageInit) raftoral__import_runs_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__check_runs_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__check_runs_request__field_descriptors[5] =
 {
   {
     "namespace",
@@ -1716,17 +1729,30 @@ static const ProtobufCFieldDescriptor raftoral__check_runs_request__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "workflow_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CheckRunsRequest, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__check_runs_request__field_indices_by_name[] = {
   1,   /* field[1] = import_id */
   0,   /* field[0] = namespace */
   2,   /* field[2] = runs */
   3,   /* field[3] = upload_id */
+  4,   /* field[4] = workflow_id */
 };
 static const ProtobufCIntRange raftoral__check_runs_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__check_runs_request__descriptor =
 {
@@ -1736,14 +1762,14 @@ const ProtobufCMessageDescriptor raftoral__check_runs_request__descriptor =
   "Raftoral__CheckRunsRequest",
   "raftoral",
   sizeof(Raftoral__CheckRunsRequest),
-  4,
+  5,
   raftoral__check_runs_request__field_descriptors,
   raftoral__check_runs_request__field_indices_by_name,
   1,  raftoral__check_runs_request__number_ranges,
   (ProtobufCMessageInit) raftoral__check_runs_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__upload_run_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__upload_run_request__field_descriptors[6] =
 {
   {
     "namespace",
@@ -1805,6 +1831,18 @@ static const ProtobufCFieldDescriptor raftoral__upload_run_request__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "workflow_id",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UploadRunRequest, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__upload_run_request__field_indices_by_name[] = {
   2,   /* field[2] = byte_count */
@@ -1812,11 +1850,12 @@ static const unsigned raftoral__upload_run_request__field_indices_by_name[] = {
   0,   /* field[0] = namespace */
   3,   /* field[3] = offset */
   1,   /* field[1] = upload_id */
+  5,   /* field[5] = workflow_id */
 };
 static const ProtobufCIntRange raftoral__upload_run_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__upload_run_request__descriptor =
 {
@@ -1826,7 +1865,7 @@ const ProtobufCMessageDescriptor raftoral__upload_run_request__descriptor =
   "Raftoral__UploadRunRequest",
   "raftoral",
   sizeof(Raftoral__UploadRunRequest),
-  5,
+  6,
   raftoral__upload_run_request__field_descriptors,
   raftoral__upload_run_request__field_indices_by_name,
   1,  raftoral__upload_run_request__number_ranges,

@@ -385,13 +385,16 @@ extension ExecutionCommand {
         public var query: String
         public var closesNamespace: Bool
         public var sourceRetentionMilliseconds: Int64
+        /// Instead of the other fields: a shard follows this journal of its home.
+        public var home: Optional<ImportJournal>
 
-        public init(id: String = "", source: String = "", query: String = "", closesNamespace: Bool = false, sourceRetentionMilliseconds: Int64 = 0) {
+        public init(id: String = "", source: String = "", query: String = "", closesNamespace: Bool = false, sourceRetentionMilliseconds: Int64 = 0, home: ImportJournal? = nil) {
             self.id = id
             self.source = source
             self.query = query
             self.closesNamespace = closesNamespace
             self.sourceRetentionMilliseconds = sourceRetentionMilliseconds
+            self.home = home
         }
     }
 }
@@ -406,11 +409,13 @@ extension ExecutionCommand.BeginImport: ProtobufMapped {
             source: try FieldReader.text(raw.pointee.source, "raftoral.engine.BeginImport.source"),
             query: try FieldReader.text(raw.pointee.query, "raftoral.engine.BeginImport.query"),
             closesNamespace: raw.pointee.closes_namespace != 0,
-            sourceRetentionMilliseconds: raw.pointee.source_retention_milliseconds)
+            sourceRetentionMilliseconds: raw.pointee.source_retention_milliseconds,
+            home: try FieldReader.message(raw.pointee.home))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.home { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
         if self.sourceRetentionMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.sourceRetentionMilliseconds)) }
         if self.closesNamespace { writer.varint(4, self.closesNamespace ? 1 : 0) }
         if !self.query.isEmpty { writer.text(3, self.query) }
@@ -586,11 +591,14 @@ extension ExecutionCommand {
         public var holder: String
         /// Also while a worker has a task of it.
         public var isForced: Bool
+        /// The ids of its messages to other shards that have not acted, and whose receivers the move holds.
+        public var blockedMessages: [Int64]
 
-        public init(execution: Temporal.WorkflowExecution, holder: String = "", isForced: Bool = false) {
+        public init(execution: Temporal.WorkflowExecution, holder: String = "", isForced: Bool = false, blockedMessages: [Int64] = []) {
             self.execution = execution
             self.holder = holder
             self.isForced = isForced
+            self.blockedMessages = blockedMessages
         }
     }
 }
@@ -603,11 +611,13 @@ extension ExecutionCommand.HoldRun: ProtobufMapped {
         self.init(
             execution: try FieldReader.messageOrBlank(raw.pointee.execution),
             holder: try FieldReader.text(raw.pointee.holder, "raftoral.engine.HoldRun.holder"),
-            isForced: raw.pointee.is_forced != 0)
+            isForced: raw.pointee.is_forced != 0,
+            blockedMessages: FieldReader.numbers(raw.pointee.n_blocked_messages, raw.pointee.blocked_messages))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.blockedMessages.isEmpty { let mark = writer.count; for element in self.blockedMessages.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(4, since: mark) }
         if self.isForced { writer.varint(3, self.isForced ? 1 : 0) }
         if !self.holder.isEmpty { writer.text(2, self.holder) }
         do { let mark = writer.count; self.execution.write(to: &writer); writer.header(1, since: mark) }

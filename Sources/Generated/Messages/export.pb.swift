@@ -267,6 +267,275 @@ extension HoldRunResponse: ProtobufMessage {
     }
 }
 
+public struct SurveyFamiliesRequest: WireMessage {
+    public var shardNamespace: String
+    public var query: String
+    public var roots: [String]
+
+    public init(shardNamespace: String = "", query: String = "", roots: [String] = []) {
+        self.shardNamespace = shardNamespace
+        self.query = query
+        self.roots = roots
+    }
+}
+
+extension SurveyFamiliesRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__SurveyFamiliesRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__survey_families_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SurveyFamiliesRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__survey_families_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            shardNamespace: try FieldReader.text(raw.pointee.shard_namespace, "raftoral.SurveyFamiliesRequest.shard_namespace"),
+            query: try FieldReader.text(raw.pointee.query, "raftoral.SurveyFamiliesRequest.query"),
+            roots: try FieldReader.list(raw.pointee.n_roots, raw.pointee.roots) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.SurveyFamiliesRequest.roots") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.roots.reversed() { writer.text(3, element) }
+        if !self.query.isEmpty { writer.text(2, self.query) }
+        if !self.shardNamespace.isEmpty { writer.text(1, self.shardNamespace) }
+    }
+}
+
+public struct SurveyFamiliesResponse: WireMessage {
+    /// One for each root.
+    public var families: [FamilyStanding]
+
+    public init(families: [FamilyStanding] = []) {
+        self.families = families
+    }
+}
+
+extension SurveyFamiliesResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__SurveyFamiliesResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__survey_families_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SurveyFamiliesResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__survey_families_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            families: try FieldReader.list(raw.pointee.n_families, raw.pointee.families) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.SurveyFamiliesResponse.families") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.families.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
+    }
+}
+
+public struct FamilyStanding: WireMessage {
+    /// A running member matches the query, or the move holds it.
+    public var isSelected: Bool
+    /// A running member is no Swift workflow.
+    public var hasMovable: Bool
+
+    public init(isSelected: Bool = false, hasMovable: Bool = false) {
+        self.isSelected = isSelected
+        self.hasMovable = hasMovable
+    }
+}
+
+extension FamilyStanding: ProtobufMessage {
+    public typealias Raw = Raftoral__FamilyStanding
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__family_standing__init(raw) }
+    public static var protobufName: StaticString { "raftoral.FamilyStanding" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__family_standing__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            isSelected: raw.pointee.is_selected != 0,
+            hasMovable: raw.pointee.has_movable != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.hasMovable { writer.varint(2, self.hasMovable ? 1 : 0) }
+        if self.isSelected { writer.varint(1, self.isSelected ? 1 : 0) }
+    }
+}
+
+/// It asks either about the parent or about messages.
+public struct CheckHoldRequest: WireMessage {
+    public var shardNamespace: String
+    public var holder: String
+    /// Of the parent or the receiver.
+    public var workflowID: String
+    public var parentRun: UInt64
+    public var childID: String
+    /// Raftoral.engine.MessageKey.
+    public var keys: [[UInt8]]
+
+    public init(shardNamespace: String = "", holder: String = "", workflowID: String = "", parentRun: UInt64 = 0, childID: String = "", keys: [[UInt8]] = []) {
+        self.shardNamespace = shardNamespace
+        self.holder = holder
+        self.workflowID = workflowID
+        self.parentRun = parentRun
+        self.childID = childID
+        self.keys = keys
+    }
+}
+
+extension CheckHoldRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__CheckHoldRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__check_hold_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.CheckHoldRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__check_hold_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            shardNamespace: try FieldReader.text(raw.pointee.shard_namespace, "raftoral.CheckHoldRequest.shard_namespace"),
+            holder: try FieldReader.text(raw.pointee.holder, "raftoral.CheckHoldRequest.holder"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.CheckHoldRequest.workflow_id"),
+            parentRun: raw.pointee.parent_run,
+            childID: try FieldReader.text(raw.pointee.child_id, "raftoral.CheckHoldRequest.child_id"),
+            keys: try FieldReader.list(raw.pointee.n_keys, raw.pointee.keys) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.keys.reversed() { writer.bytes(6, element) }
+        if !self.childID.isEmpty { writer.text(5, self.childID) }
+        if self.parentRun != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.parentRun)) }
+        if !self.workflowID.isEmpty { writer.text(3, self.workflowID) }
+        if !self.holder.isEmpty { writer.text(2, self.holder) }
+        if !self.shardNamespace.isEmpty { writer.text(1, self.shardNamespace) }
+    }
+}
+
+public struct CheckHoldResponse: WireMessage {
+    /// Empty: none.
+    public var obstacle: String
+
+    public init(obstacle: String = "") {
+        self.obstacle = obstacle
+    }
+}
+
+extension CheckHoldResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__CheckHoldResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__check_hold_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.CheckHoldResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__check_hold_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            obstacle: try FieldReader.text(raw.pointee.obstacle, "raftoral.CheckHoldResponse.obstacle"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.obstacle.isEmpty { writer.text(1, self.obstacle) }
+    }
+}
+
+public struct SyncImportRequest: WireMessage {
+    public var shardNamespace: String
+    /// Raftoral.engine.ImportJournal; empty: the call only reads.
+    public var journal: [UInt8]
+
+    public init(shardNamespace: String = "", journal: [UInt8] = []) {
+        self.shardNamespace = shardNamespace
+        self.journal = journal
+    }
+}
+
+extension SyncImportRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__SyncImportRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__sync_import_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SyncImportRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__sync_import_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            shardNamespace: try FieldReader.text(raw.pointee.shard_namespace, "raftoral.SyncImportRequest.shard_namespace"),
+            journal: FieldReader.bytes(raw.pointee.journal))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.journal.isEmpty { writer.bytes(2, self.journal) }
+        if !self.shardNamespace.isEmpty { writer.text(1, self.shardNamespace) }
+    }
+}
+
+public struct SyncImportResponse: WireMessage {
+    /// Without its notes.
+    public var journal: [UInt8]
+
+    public init(journal: [UInt8] = []) {
+        self.journal = journal
+    }
+}
+
+extension SyncImportResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__SyncImportResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__sync_import_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SyncImportResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__sync_import_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            journal: FieldReader.bytes(raw.pointee.journal))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.journal.isEmpty { writer.bytes(1, self.journal) }
+    }
+}
+
 /// The paths of `raftoral.ExportService`.
 public enum ExportServicePath {
     public static let exportRuns = "/raftoral.ExportService/ExportRuns"
@@ -283,4 +552,26 @@ extension HoldRunRequest: MethodRequest {
     package typealias Answer = HoldRunResponse
     package static var methodPath: String { ExportServicePath.holdRun }
     package var requestedNamespace: String { namespace }
+}
+
+/// The paths of `raftoral.ShardTransferService`.
+public enum ShardTransferServicePath {
+    public static let surveyFamilies = "/raftoral.ShardTransferService/SurveyFamilies"
+    public static let checkHold = "/raftoral.ShardTransferService/CheckHold"
+    public static let syncImport = "/raftoral.ShardTransferService/SyncImport"
+}
+
+extension SurveyFamiliesRequest: MethodRequest {
+    package typealias Answer = SurveyFamiliesResponse
+    package static var methodPath: String { ShardTransferServicePath.surveyFamilies }
+}
+
+extension CheckHoldRequest: MethodRequest {
+    package typealias Answer = CheckHoldResponse
+    package static var methodPath: String { ShardTransferServicePath.checkHold }
+}
+
+extension SyncImportRequest: MethodRequest {
+    package typealias Answer = SyncImportResponse
+    package static var methodPath: String { ShardTransferServicePath.syncImport }
 }

@@ -464,12 +464,15 @@ public struct ImportRunsRequest: WireMessage {
     public var runs: [TransferredRun]
     /// Instead of `runs`.
     public var uploadID: String
+    /// Of the upload.
+    public var workflowID: String
 
-    public init(namespace: String = "", epoch: Epoch = 0, runs: [TransferredRun] = [], uploadID: String = "") {
+    public init(namespace: String = "", epoch: Epoch = 0, runs: [TransferredRun] = [], uploadID: String = "", workflowID: String = "") {
         self.namespace = namespace
         self.epoch = epoch
         self.runs = runs
         self.uploadID = uploadID
+        self.workflowID = workflowID
     }
 }
 
@@ -491,11 +494,13 @@ extension ImportRunsRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ImportRunsRequest.namespace"),
             epoch: try FieldReader.identifier(raw.pointee.epoch, "raftoral.ImportRunsRequest.epoch"),
             runs: try FieldReader.list(raw.pointee.n_runs, raw.pointee.runs) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ImportRunsRequest.runs") },
-            uploadID: try FieldReader.text(raw.pointee.upload_id, "raftoral.ImportRunsRequest.upload_id"))
+            uploadID: try FieldReader.text(raw.pointee.upload_id, "raftoral.ImportRunsRequest.upload_id"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.ImportRunsRequest.workflow_id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.workflowID.isEmpty { writer.text(5, self.workflowID) }
         if !self.uploadID.isEmpty { writer.text(4, self.uploadID) }
         for element in self.runs.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
         if self.epoch.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
@@ -510,12 +515,15 @@ public struct CheckRunsRequest: WireMessage {
     public var runs: [TransferredRun]
     /// Instead of `runs`.
     public var uploadID: String
+    /// Of the upload.
+    public var workflowID: String
 
-    public init(namespace: String = "", importID: String = "", runs: [TransferredRun] = [], uploadID: String = "") {
+    public init(namespace: String = "", importID: String = "", runs: [TransferredRun] = [], uploadID: String = "", workflowID: String = "") {
         self.namespace = namespace
         self.importID = importID
         self.runs = runs
         self.uploadID = uploadID
+        self.workflowID = workflowID
     }
 }
 
@@ -537,11 +545,13 @@ extension CheckRunsRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.CheckRunsRequest.namespace"),
             importID: try FieldReader.text(raw.pointee.import_id, "raftoral.CheckRunsRequest.import_id"),
             runs: try FieldReader.list(raw.pointee.n_runs, raw.pointee.runs) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.CheckRunsRequest.runs") },
-            uploadID: try FieldReader.text(raw.pointee.upload_id, "raftoral.CheckRunsRequest.upload_id"))
+            uploadID: try FieldReader.text(raw.pointee.upload_id, "raftoral.CheckRunsRequest.upload_id"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.CheckRunsRequest.workflow_id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.workflowID.isEmpty { writer.text(5, self.workflowID) }
         if !self.uploadID.isEmpty { writer.text(4, self.uploadID) }
         for element in self.runs.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
         if !self.importID.isEmpty { writer.text(2, self.importID) }
@@ -557,13 +567,16 @@ public struct UploadRunRequest: WireMessage {
     public var byteCount: UInt64
     public var offset: UInt64
     public var content: [UInt8]
+    /// Of the run, which finds its shard.
+    public var workflowID: String
 
-    public init(namespace: String = "", uploadID: String = "", byteCount: UInt64 = 0, offset: UInt64 = 0, content: [UInt8] = []) {
+    public init(namespace: String = "", uploadID: String = "", byteCount: UInt64 = 0, offset: UInt64 = 0, content: [UInt8] = [], workflowID: String = "") {
         self.namespace = namespace
         self.uploadID = uploadID
         self.byteCount = byteCount
         self.offset = offset
         self.content = content
+        self.workflowID = workflowID
     }
 }
 
@@ -586,11 +599,13 @@ extension UploadRunRequest: ProtobufMessage {
             uploadID: try FieldReader.text(raw.pointee.upload_id, "raftoral.UploadRunRequest.upload_id"),
             byteCount: raw.pointee.byte_count,
             offset: raw.pointee.offset,
-            content: FieldReader.bytes(raw.pointee.content))
+            content: FieldReader.bytes(raw.pointee.content),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.UploadRunRequest.workflow_id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.workflowID.isEmpty { writer.text(6, self.workflowID) }
         if !self.content.isEmpty { writer.bytes(5, self.content) }
         if self.offset != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.offset)) }
         if self.byteCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.byteCount)) }

@@ -152,9 +152,8 @@ final class SimulatedGroups {
         guard freeSpares.count >= profile.nodeCount else { return }
         if random.chance(perMille: profile.addPerMille) { return ask(addition()) }
         let source = random.chance(perMille: 700) ? anyOwner() : anyGroup()
-        var names = truth.namespaces(of: source).filter { random.chance(perMille: $0 == defaultNamespace ? 800 : 500) }
+        let names = truth.namespaces(of: source).filter { random.chance(perMille: $0 == defaultNamespace ? 800 : 500) }
         let halves = drawsSpread()
-        if halves { names.removeAll { $0.hasPrefix(MoveScenario.namespacePrefix) } }
         if !names.isEmpty { ask(splitting(names, of: source, halves: halves)) }
     }
 

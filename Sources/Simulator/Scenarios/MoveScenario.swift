@@ -13,19 +13,13 @@ final class MoveScenario {
 
     private unowned let script: Script
     private let name: String
+    private let source = defaultNamespace
     private var saved: [TransferredRun] = []
     private var fenced: [TransferredRun] = []
     private var record = ImportRecord()
     private var mayRun = false
 
     private var query: String { "WorkflowType = '\(name)'" }
-
-    /// Runs cannot move out of or into a spread namespace, so the operator does not halve those with this prefix.
-    static let namespacePrefix = "\(ScenarioKind.move)-"
-
-    private var source: String {
-        script.client.maySpread ? name + "-source" : defaultNamespace
-    }
 
     private init(_ script: Script) { (self.script, name) = (script, script.name) }
 
@@ -42,10 +36,9 @@ final class MoveScenario {
     private func leave() {
         var start = script.client.startRequest(name)
         (start.namespace, start.workflowType, script.namespace) = (source, .init(name: name), source)
-        if source != defaultNamespace { register(source) }
         script.call(start)
         script.serveWorkflows(decide)
-        script.wait(for: name + "-late", toBe: .running)
+        for suffix in ["-early", "-late"] { script.wait(for: name + suffix, toBe: .running) }
         export(as: .saved) { self.saved = $0 }
         script.call(self.signal("before", to: self.name))
         hold(name)
@@ -160,8 +153,12 @@ final class MoveScenario {
             workflowID: name + suffix, runID: saved.first { $0.workflowID == name + suffix }?.runID ?? "", stage: stage)
     }
 
+    /// A hold waits for the answers of other shards.
     private func hold(_ id: String) {
-        script.call(HoldRunRequest(namespace: self.source, query: self.query, workflowID: id, isForced: true))
+        let request = HoldRunRequest(namespace: source, query: query, workflowID: id, isForced: true)
+        script.wait(for: "the hold of \(id)") { [self] report in
+            script.client.send(request, tolerating: .failedPrecondition) { report($0 != nil) }
+        }
     }
 
     private func export(as stage: HoldStage, _ take: @escaping ([TransferredRun]) -> Void) {
@@ -181,7 +178,7 @@ final class MoveScenario {
         script.call(
             Temporal.RegisterNamespaceRequest(
                 namespace: namespace, workflowExecutionRetentionPeriod: Script.forever,
-                data: self.script.client.simulation.groups.map { [namespaceGroupKey: "\($0.anyGroup())"] } ?? [:]),
+                data: self.script.client.placement),
             repeated: .alreadyExists)
     }
 

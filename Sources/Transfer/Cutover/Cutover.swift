@@ -88,7 +88,6 @@ package struct Cutover {
             }
             try await sides.readJournal()
         }
-        try await target.checkNamespace()
         var settings = try await NamespaceSettings.read(from: source, context)
         try await settings.select(query: sides.query, on: target, context)
         sides.report.schedules = settings.schedules.count

@@ -39,7 +39,6 @@ package final class FileImport {
         free(absolute)
         let namespace = try await target.call(
             Temporal.DescribeNamespaceRequest(namespace: target.namespace), tolerating: [.notFound])
-        try await target.checkNamespace()
         context.reporter.note("Reading \(selection.path)")
         let disk = context.environment.disk
         let supply = try await context.environment.work.run { [selection, openBackup] in

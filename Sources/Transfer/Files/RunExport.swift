@@ -59,6 +59,8 @@ package final class RunExport {
         if isMove {
             try await settings.pauseSchedules(query: query, on: cluster, context)
             try await holdAll(isForced: isForced)
+            // This reads them again, because a start in another shard may have been in flight at the pause.
+            try await settings.pauseSchedules(query: query, on: cluster, context)
         }
         var manifest = ExportManifest(
             id: String(context.environment.randomSeed, radix: 16), namespace: cluster.namespace, query: query,

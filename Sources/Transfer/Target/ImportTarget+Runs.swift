@@ -10,17 +10,18 @@ extension ImportTarget {
     /// How often a run is uploaded when new leaders lack its pieces.
     private static let uploadCount = 10
 
-    /// Throws if the namespace takes no import at all.
-    func checkNamespace() async throws { try await call(CheckRunsRequest(namespace: namespace)) }
-
     /// Says what `importRuns` would make of the runs, and changes nothing.
     package func check(_ runs: [TransferredRun]) async throws -> [ImportResult] {
-        try await send(runs) { CheckRunsRequest(namespace: namespace, importID: record.id, runs: $0, uploadID: $1) }
+        try await send(runs) {
+            CheckRunsRequest(namespace: namespace, importID: record.id, runs: $0, uploadID: $1, workflowID: $2)
+        }
     }
 
     /// The runs of one workflow id take effect in their order. Those of concurrent calls have no order.
     package func importRuns(_ runs: [TransferredRun]) async throws -> [ImportResult] {
-        try await send(runs) { ImportRunsRequest(namespace: namespace, epoch: epoch, runs: $0, uploadID: $1) }
+        try await send(runs) {
+            ImportRunsRequest(namespace: namespace, epoch: epoch, runs: $0, uploadID: $1, workflowID: $2)
+        }
     }
 
     /// Gives held runs a stage and a problem.
@@ -51,14 +52,14 @@ extension ImportTarget {
     }
 
     private func send<Request: MethodRequest>(
-        _ runs: [TransferredRun], _ request: ([TransferredRun], _ uploadID: String) -> Request
+        _ runs: [TransferredRun], _ request: ([TransferredRun], _ uploadID: String, _ workflowID: String) -> Request
     ) async throws -> [ImportResult] where Request.Answer == ImportRunsResponse {
         try await inBatches(runs, size: \.byteCount) { batch in
-            guard batch[0].byteCount > Self.batchByteCount else { return try await call(request(batch, "")) }
-            let bytes = batch[0].encoded()
+            guard batch[0].byteCount > Self.batchByteCount else { return try await call(request(batch, "", "")) }
+            let (bytes, id) = (batch[0].encoded(), batch[0].workflowID)
             for _ in 0..<Self.uploadCount {
                 do {
-                    return try await call(request([], try await upload(bytes)))
+                    return try await call(request([], try await upload(bytes, of: id), id))
                 } catch {
                     if error.callCode == .outOfRange {
                         return ImportRunsResponse(results: [ImportResult(outcome: .refused, problem: "\(error)")])
@@ -72,14 +73,14 @@ extension ImportTarget {
         }
     }
 
-    private func upload(_ bytes: [UInt8]) async throws -> String {
+    private func upload(_ bytes: [UInt8], of workflowID: String) async throws -> String {
         uploadNumber += 1
         let id = "\(context.environment.randomSeed)-\(uploadNumber)"
         for offset in stride(from: 0, to: bytes.count, by: Self.batchByteCount) {
             try await call(
                 UploadRunRequest(
                     namespace: namespace, uploadID: id, byteCount: UInt64(bytes.count), offset: UInt64(offset),
-                    content: Array(bytes[offset...].prefix(Self.batchByteCount))))
+                    content: Array(bytes[offset...].prefix(Self.batchByteCount)), workflowID: workflowID))
         }
         return id
     }

@@ -54,6 +54,17 @@ extension ServiceCall {
         }
         return try? result.get()
     }
+
+    /// For a question that the handler has put to another shard. Returns nil after it has failed the call.
+    func accept<Value>(ofPeer result: Result<Value, GRPCStatus>) -> Value? {
+        guard case .failure(let status) = result else { return try? result.get() }
+        if status.code == .failedPrecondition {
+            fail(status)
+        } else {
+            failAsUnavailableEverywhere("another group of the namespace does not answer: \(status.message)")
+        }
+        return nil
+    }
 }
 
 extension Array {

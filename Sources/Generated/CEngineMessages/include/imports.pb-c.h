@@ -147,10 +147,14 @@ struct  Raftoral__Engine__BeginImport
   char *query;
   protobuf_c_boolean closes_namespace;
   int64_t source_retention_milliseconds;
+  /*
+   * instead of the other fields: a shard follows this journal of its home
+   */
+  Raftoral__Engine__ImportJournal *home;
 };
 #define RAFTORAL__ENGINE__BEGIN_IMPORT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__begin_import__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, NULL }
 
 
 struct  Raftoral__Engine__UpdateImport
@@ -233,10 +237,15 @@ struct  Raftoral__Engine__HoldRun
    * also while a worker has a task of it
    */
   protobuf_c_boolean is_forced;
+  /*
+   * the ids of its messages to other shards that have not acted, and whose receivers the move holds
+   */
+  size_t n_blocked_messages;
+  int64_t *blocked_messages;
 };
 #define RAFTORAL__ENGINE__HOLD_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__hold_run__descriptor) \
-    , NULL, (char *)protobuf_c_empty_string, 0 }
+    , NULL, (char *)protobuf_c_empty_string, 0, 0,NULL }
 
 
 struct  Raftoral__Engine__ReleaseRun

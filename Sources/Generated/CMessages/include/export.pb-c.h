@@ -21,6 +21,13 @@ typedef struct Raftoral__ExportRunsResponse Raftoral__ExportRunsResponse;
 typedef struct Raftoral__ExportPosition Raftoral__ExportPosition;
 typedef struct Raftoral__HoldRunRequest Raftoral__HoldRunRequest;
 typedef struct Raftoral__HoldRunResponse Raftoral__HoldRunResponse;
+typedef struct Raftoral__SurveyFamiliesRequest Raftoral__SurveyFamiliesRequest;
+typedef struct Raftoral__SurveyFamiliesResponse Raftoral__SurveyFamiliesResponse;
+typedef struct Raftoral__FamilyStanding Raftoral__FamilyStanding;
+typedef struct Raftoral__CheckHoldRequest Raftoral__CheckHoldRequest;
+typedef struct Raftoral__CheckHoldResponse Raftoral__CheckHoldResponse;
+typedef struct Raftoral__SyncImportRequest Raftoral__SyncImportRequest;
+typedef struct Raftoral__SyncImportResponse Raftoral__SyncImportResponse;
 
 
 /* --- enums --- */
@@ -149,6 +156,115 @@ struct  Raftoral__HoldRunResponse
      }
 
 
+struct  Raftoral__SurveyFamiliesRequest
+{
+  ProtobufCMessage base;
+  char *shard_namespace;
+  char *query;
+  size_t n_roots;
+  char **roots;
+};
+#define RAFTORAL__SURVEY_FAMILIES_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__survey_families_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL }
+
+
+struct  Raftoral__SurveyFamiliesResponse
+{
+  ProtobufCMessage base;
+  /*
+   * one for each root
+   */
+  size_t n_families;
+  Raftoral__FamilyStanding **families;
+};
+#define RAFTORAL__SURVEY_FAMILIES_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__survey_families_response__descriptor) \
+    , 0,NULL }
+
+
+struct  Raftoral__FamilyStanding
+{
+  ProtobufCMessage base;
+  /*
+   * a running member matches the query, or the move holds it
+   */
+  protobuf_c_boolean is_selected;
+  /*
+   * a running member is no Swift workflow
+   */
+  protobuf_c_boolean has_movable;
+};
+#define RAFTORAL__FAMILY_STANDING__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__family_standing__descriptor) \
+    , 0, 0 }
+
+
+/*
+ * It asks either about the parent or about messages.
+ */
+struct  Raftoral__CheckHoldRequest
+{
+  ProtobufCMessage base;
+  char *shard_namespace;
+  char *holder;
+  /*
+   * of the parent or the receiver
+   */
+  char *workflow_id;
+  uint64_t parent_run;
+  char *child_id;
+  /*
+   * raftoral.engine.MessageKey
+   */
+  size_t n_keys;
+  ProtobufCBinaryData *keys;
+};
+#define RAFTORAL__CHECK_HOLD_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__check_hold_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL }
+
+
+struct  Raftoral__CheckHoldResponse
+{
+  ProtobufCMessage base;
+  /*
+   * empty: none
+   */
+  char *obstacle;
+};
+#define RAFTORAL__CHECK_HOLD_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__check_hold_response__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__SyncImportRequest
+{
+  ProtobufCMessage base;
+  char *shard_namespace;
+  /*
+   * raftoral.engine.ImportJournal; empty: the call only reads
+   */
+  ProtobufCBinaryData journal;
+};
+#define RAFTORAL__SYNC_IMPORT_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__sync_import_request__descriptor) \
+    , (char *)protobuf_c_empty_string, {0,NULL} }
+
+
+struct  Raftoral__SyncImportResponse
+{
+  ProtobufCMessage base;
+  /*
+   * without its notes
+   */
+  ProtobufCBinaryData journal;
+};
+#define RAFTORAL__SYNC_IMPORT_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__sync_import_response__descriptor) \
+    , {0,NULL} }
+
+
 /* Raftoral__ExportRunsRequest methods */
 void   raftoral__export_runs_request__init
                      (Raftoral__ExportRunsRequest         *message);
@@ -244,6 +360,139 @@ Raftoral__HoldRunResponse *
 void   raftoral__hold_run_response__free_unpacked
                      (Raftoral__HoldRunResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__SurveyFamiliesRequest methods */
+void   raftoral__survey_families_request__init
+                     (Raftoral__SurveyFamiliesRequest         *message);
+size_t raftoral__survey_families_request__get_packed_size
+                     (const Raftoral__SurveyFamiliesRequest   *message);
+size_t raftoral__survey_families_request__pack
+                     (const Raftoral__SurveyFamiliesRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__survey_families_request__pack_to_buffer
+                     (const Raftoral__SurveyFamiliesRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SurveyFamiliesRequest *
+       raftoral__survey_families_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__survey_families_request__free_unpacked
+                     (Raftoral__SurveyFamiliesRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__SurveyFamiliesResponse methods */
+void   raftoral__survey_families_response__init
+                     (Raftoral__SurveyFamiliesResponse         *message);
+size_t raftoral__survey_families_response__get_packed_size
+                     (const Raftoral__SurveyFamiliesResponse   *message);
+size_t raftoral__survey_families_response__pack
+                     (const Raftoral__SurveyFamiliesResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__survey_families_response__pack_to_buffer
+                     (const Raftoral__SurveyFamiliesResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SurveyFamiliesResponse *
+       raftoral__survey_families_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__survey_families_response__free_unpacked
+                     (Raftoral__SurveyFamiliesResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__FamilyStanding methods */
+void   raftoral__family_standing__init
+                     (Raftoral__FamilyStanding         *message);
+size_t raftoral__family_standing__get_packed_size
+                     (const Raftoral__FamilyStanding   *message);
+size_t raftoral__family_standing__pack
+                     (const Raftoral__FamilyStanding   *message,
+                      uint8_t             *out);
+size_t raftoral__family_standing__pack_to_buffer
+                     (const Raftoral__FamilyStanding   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__FamilyStanding *
+       raftoral__family_standing__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__family_standing__free_unpacked
+                     (Raftoral__FamilyStanding *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__CheckHoldRequest methods */
+void   raftoral__check_hold_request__init
+                     (Raftoral__CheckHoldRequest         *message);
+size_t raftoral__check_hold_request__get_packed_size
+                     (const Raftoral__CheckHoldRequest   *message);
+size_t raftoral__check_hold_request__pack
+                     (const Raftoral__CheckHoldRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__check_hold_request__pack_to_buffer
+                     (const Raftoral__CheckHoldRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__CheckHoldRequest *
+       raftoral__check_hold_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__check_hold_request__free_unpacked
+                     (Raftoral__CheckHoldRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__CheckHoldResponse methods */
+void   raftoral__check_hold_response__init
+                     (Raftoral__CheckHoldResponse         *message);
+size_t raftoral__check_hold_response__get_packed_size
+                     (const Raftoral__CheckHoldResponse   *message);
+size_t raftoral__check_hold_response__pack
+                     (const Raftoral__CheckHoldResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__check_hold_response__pack_to_buffer
+                     (const Raftoral__CheckHoldResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__CheckHoldResponse *
+       raftoral__check_hold_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__check_hold_response__free_unpacked
+                     (Raftoral__CheckHoldResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__SyncImportRequest methods */
+void   raftoral__sync_import_request__init
+                     (Raftoral__SyncImportRequest         *message);
+size_t raftoral__sync_import_request__get_packed_size
+                     (const Raftoral__SyncImportRequest   *message);
+size_t raftoral__sync_import_request__pack
+                     (const Raftoral__SyncImportRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__sync_import_request__pack_to_buffer
+                     (const Raftoral__SyncImportRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SyncImportRequest *
+       raftoral__sync_import_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__sync_import_request__free_unpacked
+                     (Raftoral__SyncImportRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__SyncImportResponse methods */
+void   raftoral__sync_import_response__init
+                     (Raftoral__SyncImportResponse         *message);
+size_t raftoral__sync_import_response__get_packed_size
+                     (const Raftoral__SyncImportResponse   *message);
+size_t raftoral__sync_import_response__pack
+                     (const Raftoral__SyncImportResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__sync_import_response__pack_to_buffer
+                     (const Raftoral__SyncImportResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SyncImportResponse *
+       raftoral__sync_import_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__sync_import_response__free_unpacked
+                     (Raftoral__SyncImportResponse *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__ExportRunsRequest_Closure)
@@ -260,6 +509,27 @@ typedef void (*Raftoral__HoldRunRequest_Closure)
                   void *closure_data);
 typedef void (*Raftoral__HoldRunResponse_Closure)
                  (const Raftoral__HoldRunResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__SurveyFamiliesRequest_Closure)
+                 (const Raftoral__SurveyFamiliesRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__SurveyFamiliesResponse_Closure)
+                 (const Raftoral__SurveyFamiliesResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__FamilyStanding_Closure)
+                 (const Raftoral__FamilyStanding *message,
+                  void *closure_data);
+typedef void (*Raftoral__CheckHoldRequest_Closure)
+                 (const Raftoral__CheckHoldRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__CheckHoldResponse_Closure)
+                 (const Raftoral__CheckHoldResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__SyncImportRequest_Closure)
+                 (const Raftoral__SyncImportRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__SyncImportResponse_Closure)
+                 (const Raftoral__SyncImportResponse *message,
                   void *closure_data);
 
 /* --- services --- */
@@ -294,6 +564,45 @@ void raftoral__export_service__hold_run(ProtobufCService *service,
                                         const Raftoral__HoldRunRequest *input,
                                         Raftoral__HoldRunResponse_Closure closure,
                                         void *closure_data);
+typedef struct Raftoral__ShardTransferService_Service Raftoral__ShardTransferService_Service;
+struct Raftoral__ShardTransferService_Service
+{
+  ProtobufCService base;
+  void (*survey_families)(Raftoral__ShardTransferService_Service *service,
+                          const Raftoral__SurveyFamiliesRequest *input,
+                          Raftoral__SurveyFamiliesResponse_Closure closure,
+                          void *closure_data);
+  void (*check_hold)(Raftoral__ShardTransferService_Service *service,
+                     const Raftoral__CheckHoldRequest *input,
+                     Raftoral__CheckHoldResponse_Closure closure,
+                     void *closure_data);
+  void (*sync_import)(Raftoral__ShardTransferService_Service *service,
+                      const Raftoral__SyncImportRequest *input,
+                      Raftoral__SyncImportResponse_Closure closure,
+                      void *closure_data);
+};
+typedef void (*Raftoral__ShardTransferService_ServiceDestroy)(Raftoral__ShardTransferService_Service *);
+void raftoral__shard_transfer_service__init (Raftoral__ShardTransferService_Service *service,
+                                             Raftoral__ShardTransferService_ServiceDestroy destroy);
+#define RAFTORAL__SHARD_TRANSFER_SERVICE__BASE_INIT \
+    { &raftoral__shard_transfer_service__descriptor, protobuf_c_service_invoke_internal, NULL }
+#define RAFTORAL__SHARD_TRANSFER_SERVICE__INIT(function_prefix__) \
+    { RAFTORAL__SHARD_TRANSFER_SERVICE__BASE_INIT,\
+      function_prefix__ ## survey_families,\
+      function_prefix__ ## check_hold,\
+      function_prefix__ ## sync_import  }
+void raftoral__shard_transfer_service__survey_families(ProtobufCService *service,
+                                                       const Raftoral__SurveyFamiliesRequest *input,
+                                                       Raftoral__SurveyFamiliesResponse_Closure closure,
+                                                       void *closure_data);
+void raftoral__shard_transfer_service__check_hold(ProtobufCService *service,
+                                                  const Raftoral__CheckHoldRequest *input,
+                                                  Raftoral__CheckHoldResponse_Closure closure,
+                                                  void *closure_data);
+void raftoral__shard_transfer_service__sync_import(ProtobufCService *service,
+                                                   const Raftoral__SyncImportRequest *input,
+                                                   Raftoral__SyncImportResponse_Closure closure,
+                                                   void *closure_data);
 
 /* --- descriptors --- */
 
@@ -303,7 +612,15 @@ extern const ProtobufCMessageDescriptor raftoral__export_runs_response__descript
 extern const ProtobufCMessageDescriptor raftoral__export_position__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__hold_run_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__hold_run_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__survey_families_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__survey_families_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__family_standing__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__check_hold_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__check_hold_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__sync_import_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__sync_import_response__descriptor;
 extern const ProtobufCServiceDescriptor raftoral__export_service__descriptor;
+extern const ProtobufCServiceDescriptor raftoral__shard_transfer_service__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -266,10 +266,14 @@ struct  Raftoral__ImportRunsRequest
    * instead of `runs`
    */
   char *upload_id;
+  /*
+   * of the upload
+   */
+  char *workflow_id;
 };
 #define RAFTORAL__IMPORT_RUNS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__import_runs_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0,NULL, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__CheckRunsRequest
@@ -286,10 +290,14 @@ struct  Raftoral__CheckRunsRequest
    * instead of `runs`
    */
   char *upload_id;
+  /*
+   * of the upload
+   */
+  char *workflow_id;
 };
 #define RAFTORAL__CHECK_RUNS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__check_runs_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__UploadRunRequest
@@ -306,10 +314,14 @@ struct  Raftoral__UploadRunRequest
   uint64_t byte_count;
   uint64_t offset;
   ProtobufCBinaryData content;
+  /*
+   * of the run, which finds its shard
+   */
+  char *workflow_id;
 };
 #define RAFTORAL__UPLOAD_RUN_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__upload_run_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, {0,NULL} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, {0,NULL}, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__UploadRunResponse

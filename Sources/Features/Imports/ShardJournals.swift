@@ -1,0 +1,88 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralRouter
+import RaftoralTransport
+import RaftoralWorkflows
+
+/// The journals of an import into a spread namespace. That of the home decides, and each shard counts its own runs.
+struct ShardJournals {
+    let workflows: Workflows
+    let namespace: String
+
+    /// A frozen namespace may be spread, too.
+    var areSeveral: Bool { workflows.engine.namespaces[namespace]?.isSpread ?? workflows.engine.hasMoved(namespace) }
+
+    /// Gives `completion` the journals of all shards.
+    /// - Parameter home: what they have to follow first. Nil: they only answer.
+    func sync(
+        with home: ImportJournal?, for call: (any ServiceCall)? = nil,
+        completion: @escaping (Result<[ImportJournal], GRPCStatus>) -> Void
+    ) {
+        let request = SyncImportRequest(shardNamespace: namespace, journal: home?.withoutNotes.encoded() ?? [])
+        workflows.router?.callShards(of: namespace, keepsTime: home != nil, timeout: workflows.patience(of: call)) {
+            _ in
+            request
+        } completion: { result in
+            completion(result.map { $0.map(\.answer.decoded) })
+        }
+    }
+
+    /// Fetches a phase whose call has ended early, or that a recovery has lost. Only a difference adds log entries.
+    func catchUp(keepsTime: Bool = false, completion: @escaping () -> Void) {
+        workflows.router?.callGroup(
+            .shard(namespace, hash: 0), SyncImportRequest(shardNamespace: namespace), timeout: workflows.patience(),
+            keepsTime: keepsTime
+        ) { result in
+            guard let home = try? result.get().decoded,
+                let own = workflows.engine.namespaces[namespace]?.record.journal,
+                let next = own.following(home), next != own
+            else { return completion() }
+            guard keepsTime else { return catchUp(keepsTime: true, completion: completion) }
+            workflows.group.propose(.beginImport(home: home), in: namespace) { _ in completion() }
+        }
+    }
+
+    func answer(_ call: any ServiceCall, _ request: SyncImportRequest) {
+        guard let home = try? ImportJournal(decoding: request.journal) else {
+            return call.fail(.invalidArgument, "the journal cannot be read")
+        }
+        workflows.read(for: call) { engine in
+            guard let shard = engine.namespaces[namespace] else { return call.failAsMoved() }
+            let own = shard.record.journal ?? ImportJournal()
+            guard !home.id.isEmpty, !shard.isHome, own.following(home) != own else {
+                return call.respond(SyncImportResponse(journal: own.withoutNotes.encoded()))
+            }
+            workflows.execute(.beginImport(home: home), in: namespace, for: call) { result in
+                guard case .journal(let journal) = result else { return nil }
+                workflows.node.reconcileSoon()
+                return SyncImportResponse(journal: journal.encoded())
+            }
+        }
+    }
+}
+
+extension SyncImportResponse {
+    fileprivate var decoded: ImportJournal { (try? ImportJournal(decoding: journal)) ?? ImportJournal() }
+}
+
+extension ImportJournal {
+    fileprivate var withoutNotes: Self {
+        var journal = self
+        journal.notes = []
+        return journal
+    }
+
+    /// The home's journal with the counts and the earliest deadline of all shards.
+    func summing(_ shards: [Self]) -> Self {
+        let parts = shards.filter { $0.id == id }
+        var sum = self
+        sum.endedCount = parts.reduce(0) { $0 &+ $1.endedCount }
+        sum.heldCount = parts.reduce(0) { $0 &+ $1.heldCount }
+        sum.releasedCount = parts.reduce(0) { $0 &+ $1.releasedCount }
+        sum.deadlineMilliseconds = parts.map(\.deadlineMilliseconds).filter { $0 > 0 }.min() ?? 0
+        return sum
+    }
+}

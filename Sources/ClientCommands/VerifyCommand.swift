@@ -8,7 +8,8 @@ extension ClusterCommands {
         static let configuration = CommandConfiguration(
             commandName: "verify", abstract: "Compare the state of all replicas, and name the runs that differ.",
             discussion: """
-                The cluster continues to work. The exit code is 1 if replicas differ, and 4 if a member could not be compared.
+                The cluster continues to work. The exit code is 1 if replicas differ or shards do not fit, and 4 if \
+                a member could not be compared.
                 """)
         @OptionGroup var options: ClientOptions
 

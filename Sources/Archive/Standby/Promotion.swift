@@ -137,7 +137,7 @@ package struct Promotion {
                 """
                 The archive of group \(lag.group) is \(lag.milliseconds / 1000) s behind that of another group.
                   • To set all groups back to \(ArchivePoint.text(cut.header.lastMilliseconds)): --cut common.
-                  • To keep all that is archived: --cut newest. Nexus operations between groups may then be lost or run twice.
+                  • To keep all that is archived: --cut newest. Nexus operations, children and signals between groups may then be lost or act twice.
                 """)
         }
         var random = SeededRandom(seed: randomSeed)

@@ -9,7 +9,7 @@ import groups_pb2_grpc as rpc
 import grpc
 from everything_calls import unique
 from everything_faults import Cluster
-from groups import Groups, listed
+from groups import Groups, answered, id_of, listed
 from nodes import PATIENCE, wait_for
 
 STEPS = {
@@ -21,8 +21,8 @@ STEPS = {
 ROLES = ("old leader", "new node", "leader of group 0")
 
 
-def answered(call):
-    """Repeats the call while nodes restart or elect."""
+def accepted(call):
+    """Repeats the call also while it is refused, because the last split has not ended or a node is away."""
 
     def attempt():
         with contextlib.suppress(grpc.RpcError):
@@ -38,7 +38,7 @@ class ClusterWithSplits(Cluster):
         self.spare_places = []
 
     def shards(self, namespace):
-        by_id, summaries = {node.status().node_id: node for node in self.nodes}, listed(self.nodes[0])
+        by_id, summaries = {id_of(node): node for node in self.nodes}, listed(self.nodes[0])
         return [[by_id[node] for node in summaries[group].node_ids] for group in self.groups.owners(namespace)]
 
     def add_spares(self):
@@ -49,7 +49,7 @@ class ClusterWithSplits(Cluster):
     def split(self, namespace, halves, step, role):
         if not self.spare_places:
             self.add_spares()
-        ids, source = [answered(node.status).node_id for node in self.nodes], self.chance.choice(self.groups.owners(namespace))
+        ids, source = [id_of(node) for node in self.nodes], self.chance.choice(self.groups.owners(namespace))
         new = [ids[place] for place in self.spare_places]
         victim = answered({
             "old leader": lambda: listed(self.nodes[0], source)[source].leader_node_id,
@@ -57,7 +57,7 @@ class ClusterWithSplits(Cluster):
             "leader of group 0": lambda: self.nodes[0].group(0).leader_node_id,
         }[role])
         request = pb.SplitGroupRequest(group_id=source, namespaces=[namespace], halves=halves, node_ids=new, request_id=unique())
-        plan = answered(lambda: rpc.GroupServiceStub(self.nodes[0].channel).SplitGroup(request, timeout=PATIENCE)).group_id
+        plan = accepted(lambda: rpc.GroupServiceStub(self.nodes[0].channel).SplitGroup(request, timeout=PATIENCE)).group_id
 
         def summary():
             return listed(self.nodes[0], plan)[plan]

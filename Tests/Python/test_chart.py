@@ -14,6 +14,7 @@ import yaml
 from chart import CHART, POD_DOMAIN, commands, helm, wait_for_members
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
+from groups import change_groups
 from nodes import wait_for
 from pods import Kubelet
 
@@ -88,9 +89,19 @@ class Release:
             wait_for(f"pod {ordinal} is ready", lambda pod=self[ordinal]: pod.probe() or time.sleep(0.3))
         return wait_for_members(self[0], self.stateful["replicas"], self.token)
 
-    def raftoral(self, *words, ordinal=0):
+    def run(self, *words, ordinal=0):
         flags = ["--address", f"raftoral-{ordinal}.{POD_DOMAIN}:5001", "--timeout", 100]
-        return self[ordinal].output("env", f"RAFTORAL_TOKEN={self.token}", "raftoral", *words, *flags).strip()
+        done = self[ordinal].run("env", f"RAFTORAL_TOKEN={self.token}", "raftoral", *words, *flags)
+        return done.returncode, done.stdout, done.stderr
+
+    def raftoral(self, *words, ordinal=0):
+        code, out, err = self.run(*words, ordinal=ordinal)
+        assert code == 0, out + err
+        return out.strip()
+
+    def split(self):
+        """Moves `default` to node 2, and returns the id of its group."""
+        return json.loads(change_groups(lambda: self.run("group", "split", 1, "--namespace", "default", "--nodes", 2, "-o", "json")))["groupID"]
 
     def get(self, path, token, host="raftoral.flows.svc"):
         tls = ssl.create_default_context(cafile=self.kubelet.directory / "desk/ca.crt")
@@ -183,9 +194,9 @@ def test_a_second_release_takes_a_namespace_over(release):
     release.set(join={"peers": [f"raftoral-0.{POD_DOMAIN}:5001"]})
     release.start(1)
     wait_for("the spare pod is ready", lambda: release[1].probe() or time.sleep(0.3))
-    release.raftoral("group", "split", 1, "--namespace", "default", "--nodes", 2)
+    moved = release.split()
     release.delete(1)
-    release.set(join=release.values["join"] | {"group": 2})
+    release.set(join=release.values["join"] | {"group": moved})
     release.start(1, 2)
     wait_for("a further pod is ready", lambda: release[2].probe() or time.sleep(0.3))
     assert [group["nodeIDs"] for group in json.loads(release.raftoral("group", "list", "--output", "json"))["groups"]] == [[1], [2, 3]]
@@ -202,14 +213,14 @@ def test_a_second_release_restores_its_group(release):
     release.set(join=join)
     release.start(1)
     wait_for("the spare pod is ready", lambda: release[1].probe() or time.sleep(0.3))
-    release.raftoral("group", "split", 1, "--namespace", "default", "--nodes", 2)
+    moved = release.split()
     release.raftoral("backup", "--out", "/shared/all")
     for ordinal in (1, 0):
         release.delete(ordinal, with_volume=True)
     release.set(join={}, restore={"file": "/shared/all"})
     release.start(0)
     wait_for("the first pod is ready", lambda: release[0].probe() or time.sleep(0.3))
-    release.set(join=join | {"group": 2})
+    release.set(join=join | {"group": moved})
     release.start(1)
     wait_for("the second pod is ready", lambda: release[1].probe() or time.sleep(0.3))
     assert "832040" in release.raftoral("workflow", "result", "early")

@@ -12,7 +12,7 @@ import pytest
 import raftoral_pb2 as pb
 import stored_features
 import stored_runs
-from groups import Groups, listed, node_ids
+from groups import Groups, listed, node_ids, repeat
 from nodes import PATIENCE, wait_for
 from temporal_player import Player
 from temporal_workload import Order, act
@@ -73,11 +73,19 @@ def test_no_call_of_an_sdk_fails_while_its_namespace_moves(processes, entry, fla
 def test_the_nodes_of_an_aborted_split_serve_in_the_next(processes):
     groups = Groups(processes, 3)
     spares = groups.spares(3)
+    ids = node_ids(spares)
+
+    def plan():
+        """The stopped node keeps the plan from its commit. If the cluster misses it first, there is no plan, and all begins again."""
+        spares[2].send(signal.SIGCONT)
+        # A new node must have all entries of group 0.
+        groups.wait_until_steady(*spares, only_group=0)
+        spares[2].send(signal.SIGSTOP)
+        return groups.run("group", "split", 1, "--namespace", "default", "--nodes", ids, "--no-wait")
 
     def abort_and_split():
-        ids = node_ids(spares)
-        spares[2].send(signal.SIGSTOP)
-        groups.command("group", "split", 1, "--namespace", "default", "--nodes", ids, "--no-wait")
+        code, out, err = repeat(plan, lambda outcome: "does not answer" not in outcome[2])
+        assert code == 0, out + err
         wait_for("the others have caught up", lambda: len(listed(groups.entry, 2)[2].split.caught_up_node_ids) == 2)
         groups.command("group", "abort", 2)
         spares[2].send(signal.SIGCONT)
@@ -85,7 +93,7 @@ def test_the_nodes_of_an_aborted_split_serve_in_the_next(processes):
         assert groups.split(1, "default", nodes=spares) > 2
 
     asyncio.run(order_during(groups.entry, "default", abort_and_split))
-    code, _, err = processes.run("group", "abort", groups.owner("default"), "--address", groups.entry.address)
+    code, _, err = groups.run("group", "abort", groups.owner("default"))
     assert code == 1 and "committed" in err, err
 
 
@@ -133,6 +141,7 @@ def test_swift_steps_keep_one_idempotency_key_across_a_split(processes, services
 def test_a_group_that_is_down_stops_only_its_own_workflows(processes, lost):
     groups = Groups(processes, 3)
     groups.add("shop", count=3)
+    groups.wait_until_steady()
     stopped, working = ("default", "shop") if lost == 1 else ("shop", "default")
     # Three of the six nodes are gone, so group 0 may have lost its majority, too.
     survivor, *victims = *groups[lost], groups[3 - lost][0]
@@ -143,4 +152,5 @@ def test_a_group_that_is_down_stops_only_its_own_workflows(processes, lost):
     asyncio.run(order_during(survivor, working, lambda: None))
     groups.restart(*victims)
     groups.leader(lost)
-    Player(survivor.channel, "accepted", stopped).start()
+    player = Player(survivor.channel, "accepted", stopped)
+    player.until(lambda started: started.run_id, "StartWorkflowExecution", **player.start_request(request_id="once"))

@@ -39,7 +39,8 @@ def archived_time(processes):
 
     def passed():
         code, out, _ = processes.run("archive", "list", *ARCHIVE, "-o", "json")
-        end = code == 0 and json.loads(out)["ranges"][-1]["to"]
+        ranges = code == 0 and json.loads(out)["ranges"]
+        end = ranges and ranges[-1]["to"]
         return isinstance(end, str) and datetime.fromisoformat(end) > now and end
 
     return wait_for("all groups have archived the present", passed)
@@ -69,6 +70,7 @@ def test_all_groups_are_extracted_at_one_time(processes, bucket):  # noqa: F811
     ids, time = list(groups.members), archived_time(processes)
     start(groups.entry, "later")
     archived_time(processes)
+    wait_for("the split group uploads an image", lambda: any(bucket.glob(f"*/{ids[1]}/image")))
     for node in groups.nodes:
         node.end()
     assert [each["group"] for each in archive(processes, "verify", "--deep")["groups"]] == ids

@@ -6,6 +6,7 @@ import shutil
 import sqlite3
 from concurrent.futures import ThreadPoolExecutor
 
+import groups_pb2 as pb
 import pytest
 import stored_features
 import stored_runs
@@ -59,7 +60,7 @@ def refusal(processes, *words):
 
 def restore_all(processes, backup):
     first = bring(processes, "restore", "--from", backup)
-    others = [group for group in listed(first) if group != 1]
+    others = [group for group, summary in listed(first).items() if summary.phase == pb.GROUP_PHASE_AWAITED]
     return [first] + [bring(processes, "restore", "--from", backup, "--group", group, "--join", first.address) for group in others]
 
 
@@ -92,7 +93,7 @@ def test_backups_during_a_split_have_each_workflow_once(processes):
     spares, names = groups.spares(1), []
     with ThreadPoolExecutor() as pool:
         split = pool.submit(groups.split, 2, "shop", nodes=spares)
-        while not split.done() and len(names) < 4:
+        while not names or (not split.done() and len(names) < 4):
             names.append(f"run-{len(names)}")
             start(groups.entry, "shop", names[-1])
             groups.command("backup", "--out", names[-1])
@@ -148,6 +149,7 @@ def test_one_group_is_recovered_while_the_others_serve(processes):
     joined = processes.node("--peers", groups.entry.address, "--group", 2, *flags).wait_until_running()
     start(groups.entry, "shop", "later")
     assert workflows(joined, "shop") == ["before", "later"]
+    wait_for("the new node votes", lambda: sum(replica.voter for replica in joined.group(2).replicas) == 2)
     assert "group 2 is the same on nodes 6, 7: 2 runs" in groups.command("cluster", "verify")
 
 
@@ -180,7 +182,7 @@ def test_default_keeps_one_owner_when_a_group_begins_empty(processes, lost):
     start(groups.entry, "default", "early")
     moved = groups.split(1, "default")
     spare = groups.spares(1)[0]
-    wait_for("group 0 has three voters", lambda: sum(replica.voter for replica in spare.group(0).replicas) == 3)
+    groups.wait_until_steady(spare)
     group = 1 if lost == "old" else moved
     groups[group][0].end()
     node = bring(processes, "cluster", "recover", "--empty-group", group, "--join", spare.address, "--yes")
@@ -195,6 +197,7 @@ def test_a_new_cluster_is_made_of_a_survivor_of_each_group(processes, first):
     for namespace in ("default", "shop"):
         start(groups.entry, namespace, "kept")
     survivors = groups.nodes + groups.spares(1)
+    groups.wait_until_steady(survivors[-1])
     processes.end_all()
     node = bring(processes, "cluster", "recover", "--yes", directory=directory_of(processes, survivors[first]))
     for other in survivors[:first]:

@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from groups import Groups
+from groups import Groups, wait_until_equal
 from nodes import wait_for
 from test_groups_backup import bring, restore_all, start, workflows
 
@@ -21,31 +21,32 @@ def shards(groups, namespace):
 def test_a_namespace_is_halved_twice_and_restored(processes):
     groups = Groups(processes)
     start(groups.entry, "default", *IDS)
-    groups.halve(groups.halve(1, "default"), "default")
-    assert "default (50-75%)" in groups.command("group", "list")
+    second = groups.halve(1, "default")
+    third = groups.halve(second, "default")
+    wait_for("the list has the range", lambda: "default (50-75%)" in groups.command("group", "list"))
     groups.command("backup", "--out", "all")
     processes.end_all()
     restored = Groups(processes, nodes=restore_all(processes, "all"))
     assert workflows(restored.entry, "default") == IDS
-    assert shards(restored, "default") == {1: (0, 0.5), 2: (0.5, 0.25), 3: (0.75, 0.25)}
+    wait_until_equal(lambda: shards(restored, "default"), {1: (0, 0.5), second: (0.5, 0.25), third: (0.75, 0.25)})
 
 
-@pytest.mark.parametrize("lost", [1, 2])
+@pytest.mark.parametrize("lost", ["old", "new"])
 def test_each_hash_keeps_one_owner_when_a_half_is_lost(processes, lost):
     groups = Groups(processes)
     start(groups.entry, "default", *IDS)
     groups.command("backup", "--out", "early")
     groups.command("namespace", "create", "shop", "--retention", "30d")
     spare = groups.spares(1)[0]
-    groups.halve(1, "default", "shop")
-    wait_for("group 0 has three voters", lambda: sum(replica.voter for replica in spare.group(0).replicas) == 3)
-    groups[lost][0].end()
-    words = ("restore", "--from", "early") if lost == 1 else ("cluster", "recover", "--empty-group", 2)
+    new = groups.halve(1, "default", "shop")
+    groups.wait_until_steady(spare)
+    groups[1 if lost == "old" else new][0].end()
+    words = ("restore", "--from", "early") if lost == "old" else ("cluster", "recover", "--empty-group", new)
     bring(processes, *words, "--join", spare.address, "--yes")
     missing = set(IDS) - set(workflows(spare, "default"))
-    assert not missing if lost == 1 else 0 < len(missing) < len(IDS)
+    assert not missing if lost == "old" else 0 < len(missing) < len(IDS)
     for namespace, ids in [("default", missing), ("shop", IDS)]:
         start(spare, namespace, *ids)
         assert workflows(spare, namespace) == IDS
-        assert shards(groups, namespace) == {1: (0, 0.5), 2: (0.5, 0.5)}
+        wait_until_equal(lambda namespace=namespace: shards(groups, namespace), {1: (0, 0.5), new: (0.5, 0.5)})
     wait_for("the retention is back", lambda: "retention 30d" in groups.command("namespace", "describe", "shop"))

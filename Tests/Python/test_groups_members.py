@@ -6,16 +6,12 @@ import signal
 import groups_pb2 as pb
 import groups_pb2_grpc as rpc
 import pytest
-from groups import Groups, listed
+from groups import Groups, answered, id_of, listed, repeat
 from nodes import PATIENCE, failure, wait_for
 from raftoral_pb2 import ClusterStatusRequest
 from test_damage import data, flip
 
 pytestmark = pytest.mark.long
-
-
-def id_of(node):
-    return node.status().node_id
 
 
 def wait_until_group_is(groups, group, nodes):
@@ -26,10 +22,10 @@ def wait_until_group_is(groups, group, nodes):
     wait_for(f"group {group} has exactly these voters", is_so)
 
 
-def refusal(groups, *words):
-    code, out, err = groups.processes.run(*words, "--address", groups.entry.address)
+def check_refusal(groups, reason, *words):
+    """The command must never succeed. While a node is slow, it may be refused for another reason."""
+    code, out, _ = repeat(lambda: groups.run(*words), lambda outcome: outcome[0] == 0 or reason in outcome[2])
     assert code != 0, out
-    return err
 
 
 def test_a_node_returns_to_its_group_after_a_lost_disk_and_after_a_repair(processes):
@@ -37,6 +33,7 @@ def test_a_node_returns_to_its_group_after_a_lost_disk_and_after_a_repair(proces
     nodes = groups[groups.add("shop", count=3)]
     flags = ("--peers", groups.entry.address, "--spare", "--repair-from-peers", "--discovery-timeout", 300)
     for place, harm in enumerate([shutil.rmtree, lambda directory: flip(directory / "identity", 20)]):
+        groups.wait_until_steady()
         nodes[place].end()
         harm(processes.directory / data(nodes[place]))
         nodes[place] = processes.node(*flags, port=nodes[place].port).wait_until_running()
@@ -48,18 +45,19 @@ def test_a_node_returns_to_its_group_after_a_lost_disk_and_after_a_repair(proces
 def test_the_commands_for_members_work_through_a_node_of_another_group(processes):
     groups = Groups(processes)
     [first] = groups[groups.add("shop")]
-    assert "group 2 would have no voter" in refusal(groups, "cluster", "remove", id_of(first))
-    assert "is in group 1" in refusal(groups, "cluster", "replace", id_of(first), 1)
+    check_refusal(groups, "group 2 would have no voter", "cluster", "remove", id_of(first))
+    check_refusal(groups, "is in group 1", "cluster", "replace", id_of(first), 1)
     flags = ("--bootstrap-expect", 1, "--peers", groups.entry.address, "--group", 2, "--zone", "west")
     second = processes.node(*flags).wait_until_running()
     wait_until_group_is(groups, 2, [first, second])
-    groups.command("cluster", "transfer-leader", id_of(second))
-    wait_for("the second node leads", lambda: second.group(2).leader_node_id == id_of(second))
+    # A leader gives a transfer up after an election timeout.
+    repeat(lambda: groups.command("cluster", "transfer-leader", id_of(second)), lambda _: second.group(2).leader_node_id == id_of(second))
 
     [spare] = groups.spares(1)
-    table = groups.command("cluster", "members")
+    groups.wait_until_steady(second, spare)
+    _, table, _ = repeat(lambda: groups.run("cluster", "members"), lambda outcome: outcome[0] == 0)
     assert "west" in table and "spare" in table and "joining" not in table, table
-    groups.command("cluster", "replace", id_of(second), id_of(spare))
+    groups.change("cluster", "replace", id_of(second), id_of(spare))
     assert second.wait() == 3
     wait_until_group_is(groups, 2, [first, spare])
     again = processes.node(*flags, port=second.port).wait_until_running()
@@ -70,6 +68,7 @@ def test_a_removal_that_would_stop_another_group_is_refused(processes):
     groups = Groups(processes, 2)
     lost, needed, _ = groups[groups.add(count=3)]
     lost_id = id_of(lost)
+    groups.wait_until_steady()
     lost.end()
 
     def is_silent():
@@ -77,14 +76,21 @@ def test_a_removal_that_would_stop_another_group_is_refused(processes):
         return all(not 0 <= each.last_contact_milliseconds < 1000 for view in views for each in view.replicas if each.node_id == lost_id)
 
     wait_for("nobody hears the lost node", is_silent)
-    assert "group 2 would have 1 living voters of 2" in refusal(groups, "cluster", "remove", id_of(needed))
-    groups.command("cluster", "remove", lost_id)
+    check_refusal(groups, "group 2 would have 1 living voters of 2", "cluster", "remove", id_of(needed))
+    groups.change("cluster", "remove", lost_id)
 
 
 def test_requests_for_groups_are_checked_and_can_be_repeated(processes):
     groups = Groups(processes)
     [spare] = groups.spares(1)
     service, nodes = rpc.GroupServiceStub(groups.entry.channel), [id_of(spare)]
+
+    def outcome(method, request):
+        def send():
+            return method.future(request, timeout=PATIENCE)
+
+        return answered(lambda: repeat(send, lambda call: "does not answer" not in call.details()).result())
+
     for method, request, words in [
         (service.AddGroup, pb.AddGroupRequest(), "needs 3 spare nodes"),
         (service.AddGroup, pb.AddGroupRequest(node_ids=range(1, 7)), "at most 5"),
@@ -96,9 +102,9 @@ def test_requests_for_groups_are_checked_and_can_be_repeated(processes):
         (service.AbortSplit, pb.AbortSplitRequest(group_id=1), "has no split"),
         (service.ListGroups, pb.ListGroupsRequest(group_id=2), "no workflow group 2"),
     ]:
-        assert words in failure(lambda method=method, request=request: method(request, timeout=PATIENCE)).details()
+        assert words in failure(lambda method=method, request=request: outcome(method, request)).details()
     request = pb.AddGroupRequest(node_ids=nodes, request_id="once")
-    assert [service.AddGroup(request, timeout=PATIENCE).group_id for _ in range(2)] == [2, 2]
+    assert [outcome(service.AddGroup, request).group_id for _ in range(2)] == [2, 2]
     stranger = processes.node("--peers", groups.entry.address, "--group", 3)
     assert stranger.wait() != 0 and "no workflow group 3" in stranger.err.text
 
@@ -115,9 +121,11 @@ def test_all_groups_survive_the_loss_of_a_zone(processes):
         return ["".join(sorted(zones[each.node_id] for each in group.replicas if each.voter)) for group in status.groups]
 
     groups, spares = Groups(processes, nodes=[first, *join("abc")]), join("aabc", "--spare")
-    wait_for("all members have announced themselves", lambda: all(member.protocol_level for member in first.status().members))
-    groups.command("group", "add")
+    groups.wait_until_announced(spares)
+    groups.wait_until_steady(*spares)
+    groups.change("group", "add")
     wait_for("no zone has half of any voters", lambda: zones_of_voters() in [[own, "abc", "abc"] for own in ("aabbc", "aabcc", "abbcc")])
+    groups.wait_until_steady(*spares)
     for node in groups[1][:2] + spares[:2]:
         node.end()
     wait_for("all groups have leaders", lambda: processes.run("cluster", "members", "--address", groups.entry.address)[0] == 0)
@@ -127,13 +135,15 @@ def test_all_groups_survive_the_loss_of_a_zone(processes):
 def test_the_former_majority_of_a_recovered_group_stops_when_it_returns(processes):
     groups = Groups(processes, 3)
     survivor, *lost = groups[groups.add("shop", count=3)]
+    former = set(map(id_of, groups[2]))
+    groups.wait_until_steady()
     survivor.end()
     for node in lost:
         node.send(signal.SIGSTOP)
     code, out, err = processes.run(
         "cluster", "recover", "--data-dir", data(survivor), "--address", survivor.address, "--join", groups.entry.address, "--yes")
     assert code == 0, out + err
-    wait_for("group 0 is without the former members", lambda: len(groups.entry.group(0).replicas) == 4)
+    wait_for("group 0 is without the former members", lambda: former.isdisjoint(each.node_id for each in groups.entry.group(0).replicas))
     # The new node does not run yet, so no leader of the group confirms their removal.
     for node in lost:
         node.send(signal.SIGCONT)

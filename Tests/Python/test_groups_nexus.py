@@ -8,7 +8,7 @@ import grpc
 import pytest
 import test_nexus
 import test_nexus_http
-from groups import Groups
+from groups import Groups, repeat
 from http_client import send
 from nexus_player import NexusPlayer
 from nodes import PATIENCE, Processes, wait_for
@@ -22,7 +22,7 @@ Code = grpc.StatusCode
 
 @pytest.fixture(scope="module")
 def shared(program, tmp_path_factory):
-    """Callers are spread over the groups 3 and 4, handlers over 2 and 5, and all calls go to a spare node."""
+    """Callers are spread over the third and fourth group, handlers over the second and fifth, and all calls go to a spare node."""
     processes = Processes(program, tmp_path_factory.mktemp("groups-nexus"))
     try:
         groups = Groups(processes, 1, "--allow-url", "http://127.0.0.1:*")
@@ -40,7 +40,12 @@ def register(p, name, group, **fields):
 
 
 def listed(p):
-    return {each.namespace_info.name: each.namespace_info for each in p.call("ListNamespaces").namespaces}
+    return {each.namespace_info.name: each.namespace_info for each in p.until(lambda _: True, "ListNamespaces").namespaces}
+
+
+def register_patiently(p, name, group, **fields):
+    """A group that is silent for 3 s gets no namespace."""
+    repeat(lambda: register(p, name, group, **fields), lambda outcome: "nothing is registered" not in getattr(outcome, "message", ""))
 
 
 @pytest.mark.parametrize(
@@ -85,32 +90,36 @@ def test_a_namespace_of_another_group_is_registered_described_and_deleted(shared
     groups, spare = shared
     p = NexusPlayer(spare.channel, "post", "post")
     assert [register(p, "post", group).code for group in ("two", 0, 99)] == [Code.INVALID_ARGUMENT] * 2 + [Code.FAILED_PRECONDITION]
-    register(p, "post", 2, description="letters")
+    register_patiently(p, "post", 2, description="letters")
     assert (groups.owner("post"), register(p, "post", 1).code) == (2, Code.ALREADY_EXISTS)
     groups.command("namespace", "update", "post", "--email", "a@example.com")
-    info = listed(p)["post"]
+    infos = repeat(lambda: listed(p), lambda found: "does not answer" not in str(found))
+    info = infos["post"]
     assert (info.description, info.owner_email, dict(info.data)) == ("letters", "a@example.com", {})
-    for each in listed(p).values():
-        assert p.call("DescribeNamespace", namespace="", id=each.id).namespace_info == each
+    for each in infos.values():
+        assert p.until(lambda _: True, "DescribeNamespace", namespace="", id=each.id).namespace_info == each
     endpoint = p.create_endpoint()
     start_async(p)
+    p.events("started")
     assert [p.attempt("DeleteNamespace", namespace=name).code for name in ("post", "default")] == [Code.FAILED_PRECONDITION] * 2
     p.call("DeleteNexusEndpoint", id=endpoint.id, version=1)
     groups.command("namespace", "delete", "post", "--yes")
     assert p.kinds() == ["scheduled", "started", "failed"]
     assert p.attempt("DescribeNamespace", namespace="post").code == Code.NOT_FOUND
-    register(p, "post", 3)
-    assert groups.owner("post") == 3
+    third = list(groups.members)[2]
+    register_patiently(p, "post", third)
+    assert groups.owner("post") == third
     assert listed(p)["post"].id != info.id
 
 
 def test_the_deletion_of_a_spread_namespace_fails_the_operations_of_all_shards(shared):
     groups, spare = shared
-    groups.command("namespace", "create", "mail", "--groups", "2,1,3")
+    groups.command("namespace", "create", "mail", "--groups", f"2,1,{list(groups.members)[2]}")
     players = [NexusPlayer(spare.channel, f"mail-{number}", "mail") for number in range(6)]
     for p in players:
         endpoint = p.create_endpoint()
         start_async(p)
+        p.events("started")
         p.call("DeleteNexusEndpoint", id=endpoint.id, version=1)
     groups.command("namespace", "delete", "mail", "--yes")
     assert [p.kinds() for p in players] == [["scheduled", "started", "failed"]] * 6
@@ -142,17 +151,19 @@ def test_a_group_that_is_down_gets_results_endpoints_and_deletions_when_it_retur
     p = connect(groups.entry, "late")
     p.namespace = "shop"
     start_async(p)
+    p.events("started")
     node.end()
     p.handle(RESULT)
     p.create_endpoint(name="later")
-    assert p.attempt("DeleteNamespace", namespace="old", within=2).code == Code.DEADLINE_EXCEEDED
+    deletion = p.begin("DeleteNamespace", namespace="old")
     assert register(p, "new", 2).code == Code.UNAVAILABLE
     assert set(listed(p)) == {"default", "shop", "old", "bank"}
+    assert "is marked for deletion" in deletion.outcome().message
     groups.restart(*groups.nodes)
     p.channel = groups.entry.channel
     assert p.kinds("completed") == ["scheduled", "started", "completed"]
     assert states(p) == [SUCCEEDED]
-    assert p.call("StartNexusOperationExecution", operation_id="o", endpoint="later", service="Shop", operation="order").started
+    assert p.until(lambda _: True, "StartNexusOperationExecution", operation_id="o", endpoint="later", service="Shop", operation="order").started
     wait_for("the deletion", lambda: "old" not in listed(p))
 
 
@@ -162,7 +173,7 @@ def test_the_registry_follows_a_group_that_is_recovered_from_an_old_replica(proc
     groups.add("deleted", "twice")
     groups.spread("wide", 2)
     [other] = groups[groups.add()]
-    wait_for("group 0 can lose a node", lambda: sum(replica.voter for replica in other.group(0).replicas) == 3)
+    groups.wait_until_steady()
     p = Player(other.channel, "registry")
     before = listed(p)
     groups[lost][0].end()

@@ -5,7 +5,7 @@ import os
 import subprocess
 
 import pytest
-from groups import Groups
+from groups import Groups, repeat
 from nodes import wait_for
 from temporal_player import Player, command
 
@@ -26,13 +26,14 @@ def test_the_status_adds_up_all_groups_and_names_one_that_is_down(processes):
         failing.start()
         token = failing.call("PollWorkflowTaskQueue", task_queue=failing.queue).task_token
         failing.call("RespondWorkflowTaskCompleted", task_token=token, commands=[command("fail_workflow_execution", failure={"message": "no"})])
+    groups.wait_until_steady(spare)
     for node in (*groups.nodes, spare):
         found = wait_for("all groups answer in time", lambda node=node: (seen := status(processes, node))[0] == 0 and seen[1])
         assert found["verdict"] == "2 workflows are running, and none is stuck. 2 workflows have failed."
         assert sorted(failure["namespace"] for failure in found["failures"]) == ["default", "shop"]
         assert [each["placement"] for each in found["nodes"]] == ["group 1", "group 2", "spare"]
-    assert processes.run("status", "--namespace", "nowhere", "--address", spare.address)[0] == 3
-    view = json.loads(groups.command("group", "list", "--output", "json"))
+    repeat(lambda: processes.run("status", "--namespace", "nowhere", "--address", spare.address), lambda outcome: outcome[0] == 3)
+    view = repeat(lambda: json.loads(groups.command("group", "list", "--output", "json")), lambda view: not any(each["problem"] for each in view["groups"]))
     assert [each["namespaces"] for each in view["groups"]] == [["default"], ["shop"]] and view["spareNodeIDs"] == [3]
 
     groups[2][0].end()
@@ -52,12 +53,17 @@ def test_a_tenant_sees_only_its_own_namespaces_of_other_groups(processes, tmp_pa
     processes.node("--peers", first.address, "--spare", *flags).wait_until_running()
     monkeypatch.setenv("RAFTORAL_CLIENT_TOKEN_FILE", "admin")
     groups = Groups(processes, nodes=[first])
-    groups.command("group", "add", "--nodes", 2)
+    groups.change("group", "add", "--nodes", 2)
     for name in ("shop", "bank"):
         groups.command("namespace", "create", name, "--group", 2)
         groups.command("workflow", "start", "--namespace", name, "--type", "Order", "--task-queue", "q")
-    assert status(processes, first)[1]["runningCount"] == 2
-    found = status(processes, first, "--token-file", "tenant")[1]
+
+    def counted(*flags):
+        """Only group 2 has workflows, and the status leaves it out if it is slow."""
+        return repeat(lambda: status(processes, first, *flags)[1], lambda found: found["runningCount"])
+
+    assert counted()["runningCount"] == 2
+    found = counted("--token-file", "tenant")
     assert found["runningCount"] == 1 and "bank" not in str(found) and found["nodes"] == []
 
 

@@ -116,6 +116,8 @@ def test_callbacks_pass_through_continue_as_new_retries_and_resets(p):
     p.accept(task)
     again = reset(p, p.handler | {"run_id": joined.run_id}, workflow_task_finish_event_id=4, **p.there)
     assert p.start_handler(task).run_id == again.run_id
+    # A caller in another group gets the answer after the handler's call has returned.
+    wait_for("the second start", lambda: len(p.kinds()) >= 4)
     assert p.kinds() == ["scheduled", "started"] * 2
     p.handle(RESULT)
     assert states(p) == [SUCCEEDED] * 2
@@ -198,6 +200,7 @@ def test_a_waiting_request_follows_its_endpoint_and_fails_with_it(p):
     p.run(p.operation(), p.operation())
     p.call("UpdateNexusEndpoint", id=p.made.id, version=1, spec=p.spec(task_queue="moved") | {"name": f"{p.endpoint}-new"})
     p.succeed(p.nexus_task({"name": "moved"}))
+    p.events("completed")
     assert p.attempt("DeleteNamespace", **p.there).code == Code.FAILED_PRECONDITION
     assert p.attempt("DeleteNexusEndpoint", id=p.made.id, version=1).code == Code.FAILED_PRECONDITION
     p.call("DeleteNexusEndpoint", id=p.made.id, version=2)
@@ -303,7 +306,9 @@ def test_a_command_beyond_a_limit_fails_its_task(p, fields, count, words):
 def test_an_answer_beyond_a_limit_fails_its_operation(p):
     p.run(p.operation(), p.operation())
     p.succeed(p.nexus_task(), "x" * (2 << 20))
+    p.events("failed")
     p.accept(p.nexus_task(), operation_token="x" * 4097)
+    wait_for("the second failure", lambda: p.kinds().count("failed") == 2)
     result, token = (event.failure.cause.message for name, event in p.events() if name == "failed")
     assert "result has" in result and "4096 bytes" in token
 

@@ -14,6 +14,7 @@ import raftoral_pb2 as pb
 import raftoral_pb2_grpc as rpc
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 
+from groups import Groups
 from nodes import failure, free_port, many_descriptors, wait_for
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
@@ -381,12 +382,12 @@ def test_tls_and_tokens_outlast_a_change_of_the_group(processes, certs, tmp_path
     flags = [*server_flags(certs), "--access-file", tmp_path / "access", "--cluster-token-file", tmp_path / "token"]
     first = start(processes, "--bootstrap", *flags)
     spare = start(processes, "--peers", first.address, "--spare", *flags)
+    credentials = ("--tls-ca", certs / "ca.pem", "--token-file", tmp_path / "admin")
 
     def run(node, *words):
-        code, out, err = processes.run(*words, "--address", node.address, "--tls-ca", certs / "ca.pem", "--token-file", tmp_path / "admin")
-        assert code == 0, out + err
+        Groups(processes, nodes=[node]).command(*words, *credentials)
 
-    run(spare, "group", "split", 1, "--namespace", "default", "--nodes", 2)
+    Groups(processes, nodes=[spare]).change("group", "split", 1, "--namespace", "default", "--nodes", 2, *credentials)
     run(spare, "variable", "put", "k", "v")
     run(first, "workflow", "list")
     run(spare, "backup", "--out", tmp_path / "backup")

@@ -20,10 +20,15 @@ attempts = []
 
 @activity.defn
 async def book(customer: str) -> None:
-    began = time.time()
-    await asyncio.sleep(0.15)
-    if time.time() < (activity.info().started_time + TIMEOUT).timestamp():
-        attempts.append((began, time.time(), customer))
+    """The first attempts last until two have met, so that the limit is reached however slowly tasks arrive."""
+    while True:
+        began = time.time()
+        await asyncio.sleep(0.15)
+        if (ended := time.time()) >= (activity.info().started_time + TIMEOUT).timestamp():
+            raise TimeoutError
+        attempts.append((began, ended, customer))
+        if most_at_once("abcd") > 1:
+            return
 
 
 @workflow.defn

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralProtobuf
@@ -19,6 +20,20 @@ final class StaleShardTests: ClusterOfShards {
 
     func testANodeThatCatchesUpPastAHalvingResendsNotOnlyTheCallbacksOfItsShard() throws {
         try checkRefusal(of: ResendCallbacksRequest(namespace: namespace))
+    }
+
+    func testANodeThatCatchesUpPastAHalvingDoesNotDenyARunOfTheOtherShard() throws {
+        let (workflowID, run) = (id("order", in: HashRange.parts(2)[1]), RunID(group: 2, index: 201))
+        var request = TerminateWorkflowRequest(workflowID: workflowID, runID: run)
+        request.namespace = namespace
+        try checkRefusal(of: request)
+    }
+
+    func testANodeThatCatchesUpPastAHalvingDoesNotDenyTheNextPageOfAHistory() throws {
+        try checkRefusal(
+            of: Temporal.GetWorkflowExecutionHistoryRequest(
+                namespace: namespace, execution: .init(workflowID: id("order", in: HashRange.parts(2)[1])),
+                nextPageToken: HistoryPosition(run: 201, nextEventID: 3).encoded()))
     }
 
     func testARoutedResendContinuesInTheShardThatWasSplitOffWhileItWaited() throws {

@@ -99,6 +99,8 @@ struct UpdateCalls: NamespaceService {
         _ updateID: String, of index: LogIndex, until wanted: Stage, by end: Nanoseconds?,
         mayStart: Bool = false, _ call: any ServiceCall, _ response: @escaping StageAnswer, again: @escaping () -> Void
     ) {
+        // A node that lags may have applied a halving together with the update.
+        if let run = engine.cache[index], run.isStray { return call.failAsMoved() }
         runs.find(.index(index), in: namespace, for: call) { run in
             awaitUpdate(
                 updateID, of: run, until: wanted, by: end, mayStart: mayStart, call, response, again: again)

@@ -33,13 +33,11 @@ final class UnroutedCall: WrappingCall {
 }
 
 extension Router {
-    /// A call that names an id needs no wrapper, because its handler checks the hash.
+    /// The handlers of Temporal's API check the hash of the id. Those of Raftoral's may look a run up by its index alone.
     @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     func unrouted<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>) -> any ServiceCall {
         let sumsShards = route.whenSpread != nil && (route.method.isRead || route.changesAllShards)
-        if !sumsShards {
-            guard route.isOwnAPI, case .unknown? = route.shardKey?(request) else { return call }
-        }
+        guard sumsShards || route.isOwnAPI && route.shardKey != nil else { return call }
         return UnroutedCall(call, sumsShards: sumsShards) { [weak self, name = request.namespaceName] in
             self?.rangeOfName(name)?.isWhole == false
         }

@@ -43,6 +43,9 @@ extension TemporalService {
             return call.fail(.invalidArgument, "next_page_token is not one that this cluster gave")
         }
         let asked = execution ?? Temporal.WorkflowExecution()
+        if !asked.workflowID.isEmpty, engine.namespaces[namespace]?.owns(id: asked.workflowID) == false {
+            return call.failAsMoved()
+        }
         func resume(_ run: Execution) {
             let advice = "repeat the request that returned the token, or begin without a token"
             guard asked.runID.isEmpty || asked.runID == run.execution.runID else {

@@ -57,7 +57,7 @@ extension ImportTarget {
         try await inBatches(runs, size: \.byteCount) { batch in
             guard batch[0].byteCount > Self.batchByteCount else { return try await call(request(batch, "", "")) }
             let (bytes, id) = (batch[0].encoded(), batch[0].workflowID)
-            for _ in 0..<Self.uploadCount {
+            for number in 0..<Self.uploadCount {
                 do {
                     return try await call(request([], try await upload(bytes, of: id), id))
                 } catch {
@@ -65,6 +65,8 @@ extension ImportTarget {
                         return ImportRunsResponse(results: [ImportResult(outcome: .refused, problem: "\(error)")])
                     }
                     guard error.callCode == .aborted else { throw error }
+                    // An attempt also uses up the pieces when the shard still waits for its share of a quota.
+                    await context.pause(.milliseconds(200 * UInt64(number)))
                 }
             }
             throw TransferFailure(

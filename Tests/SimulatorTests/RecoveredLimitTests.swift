@@ -48,22 +48,22 @@ final class RecoveredLimitTests: ClusterOfShards {
 
     private func loseReturnOfSlot(atHome: Bool) throws {
         try prepare(losesHome: atHome)
-        try limit(.init(type: "order", count: 2))
-        let ids = try ["a", "b"].map { try id($0, ownedBy: other) }
+        try limit(.init(type: "order", count: 4))
+        let ids = try ["a", "b", "c", "d"].map { try id($0, ownedBy: other) }
         try recover {
-            XCTAssertEqual(try shard(of: lost).ceilings.map(\.count), [1])
+            XCTAssertEqual(try shard(of: lost).ceilings.map(\.count), [2])
             for id in ids { try start(id) }
-            waitUntil("the other shard has both slots") { (try? slotCounts()) == [0, 2] }
+            waitUntil("the other shard has all slots") { (try? slotCounts()) == [0, 4] }
         }
         let recovered = try shard(of: lost)
         waitUntil("it continues without the other group") { !recovered.awaitsLimits }
         try start(id("late", ownedBy: lost))
-        XCTAssertEqual(try slotCounts(), [0, 2])
+        XCTAssertEqual(try slotCounts(), [0, 4])
         network.healAll()
         try call(
             Temporal.TerminateWorkflowExecutionRequest(
                 namespace: namespace, workflowExecution: .init(workflowID: ids[0])))
-        waitUntil("the free slot has moved") { (try? slotCounts()) == [1, 1] }
+        waitUntil("the free slot has moved") { (try? slotCounts()) == [1, 3] }
     }
 
     func testAShardDoesNotUseASlotThatItHasGivenUp() throws { try loseReturnOfSlot(atHome: false) }

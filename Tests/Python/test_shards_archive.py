@@ -5,7 +5,7 @@ import os
 from unittest import mock
 
 import pytest
-from groups import Groups
+from groups import Groups, wait_until_equal
 from nodes import wait_for
 from object_stores import Moto, environment
 from standbys import Standby, promote
@@ -22,10 +22,12 @@ def test_a_halving_in_s3_is_promoted_and_restored_from_its_pause(processes, tmp_
         flags = ("--archive", store.bucket(), "--archive-key-file", "key")
         groups = Groups(processes, 1, *flags)
         old = (*flags, "--cluster", groups.entry.status().cluster_id)
-        standbys = [Standby(processes, *flags).wait_until_following()]
+        wait_for("the archive has begun", lambda: any("/log/" in key for key in store.keys(flags[1])))
         start(groups.entry, "default", *IDS)
         new = groups.halve(1, "default")
-        standbys.append(Standby(processes, *flags, "--group", new).wait_until_following())
+        standbys = [Standby(processes, *flags, "--group", group) for group in groups.members]
+        for standby in standbys:
+            standby.wait_until_following()
         promote(processes, standbys, *flags, "--from", groups.entry.address)
         assert workflows(standbys[1], "default") == IDS
         processes.end_all()
@@ -33,14 +35,13 @@ def test_a_halving_in_s3_is_promoted_and_restored_from_its_pause(processes, tmp_
         succeed(processes, "archive", "extract", *old, "--at", split["time"], "--out", "paused")
     restored = Groups(processes, nodes=restore_all(processes, "paused"))
     assert workflows(restored.entry, "default") == IDS
-    assert shards(restored, "default") == {1: (0, 0.5), new: (0.5, 0.5)}
+    wait_until_equal(lambda: shards(restored, "default"), {1: (0, 0.5), new: (0.5, 0.5)})
 
     # The new group's file still has the lower half, which may have changed in the old group.
-    restored.command("namespace", "create", "copy")
-    words = ("import", "--from-namespace", "default", "--namespace", "copy", "--yes", "--from")
-    assert "only one shard" in refusal(processes, *words, f"paused/group-{new}.sqlite", "--address", restored.entry.address)
-    restored.command(*words, "paused")
-    assert workflows(restored.entry, "copy") == IDS
+    other = Groups(processes)
+    assert "only one shard" in refusal(processes, "import", "--yes", "--from", f"paused/group-{new}.sqlite", "--address", other.entry.address)
+    other.command("import", "--yes", "--from", "paused")
+    assert workflows(other.entry, "default") == IDS
 
 
 def test_groups_without_their_data_get_their_shards_back(processes):

@@ -190,7 +190,7 @@ versions: deps ## rolling upgrade from the previous release (or PREVIOUS=COMMIT)
 
 simulate: deps ## simulate clusters with faults: COUNT seeds from SEED (default: random)
 	@$(if $(PROGRAMS),,$(SIMULATOR_BUILD) --product raftoral-sim)
-	@$(SIMULATOR) --count $(COUNT) $(if $(SEED),--seed $(SEED)) $(if $(EQUAL),--equal-nodes)
+	@$(SIMULATOR) --count $(COUNT) $(if $(SEED),--seed $(SEED)) $(if $(EQUAL),--equal-nodes) $(if $(SHARDS),--shards)
 
 simulate-speed: deps ## measure how much faster than real time the simulator runs
 	@$(if $(PROGRAMS),,$(SIMULATOR_BUILD) --product raftoral-sim)

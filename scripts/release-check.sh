@@ -47,6 +47,7 @@ everything() { make everything && make everything && make everything; }
 promotion() { make everything PROMOTE=1; }
 splits() {
     local python
+    make simulate COUNT="${COUNT:-1000}" SHARDS=1 || return
     make everything SPLITS=1 && make bench-scale && python=$(scripts/venv.sh) || return
     RAFTORAL=.build/release/raftoral RAFTORAL_SPREAD=1 "$python" -m pytest -q Tests/Python/test_temporal_{scenarios,features}.py
 }

@@ -157,6 +157,19 @@ final class SpreadMoveTests: ClusterOfShards {
         XCTAssertEqual(try export(.unheld).map(\.workflowID), [id])
     }
 
+    func test_aHomeThatHasLostItsDecisionCannotTakeTheOppositeOne() throws {
+        let groups = try spread()
+        try arrive([])
+        var lost = try XCTUnwrap(shard(of: groups[0]).record.journal)
+        lost.phase = .releasing
+        let other = try XCTUnwrap(leader(of: groups[1]).node).workflows
+        other.dispatcher.propose(.beginImport(home: lost), in: namespace) { _ in }
+        letTimePass(.seconds(3))
+        expect(.failedPrecondition, "repeat the command") { try enter(.undoing) }
+        try enter(.releasing)
+        XCTAssertEqual(try call(GetImportRequest(namespace: namespace)).phase, .released)
+    }
+
     func test_allShardsFollowTheJournalOfTheHome() throws {
         let groups = try spread()
         let ids = try groups.map { try id("a", ownedBy: $0) }

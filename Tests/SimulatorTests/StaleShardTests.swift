@@ -58,6 +58,33 @@ final class StaleShardTests: ClusterOfShards {
         XCTAssertEqual(try answer?.get().nextPageToken.isEmpty, false)
     }
 
+    func testAHeldRunIsReleasedInTheShardThatWasSplitOffWhileTheCallWaited() throws {
+        try register(namespace)
+        try addSpares(1)
+        letTimePass(.seconds(1))
+        let id = id("order", in: HashRange.parts(2)[1])
+        try start(id)
+        try call(HoldRunRequest(namespace: namespace, workflowID: id))
+        let held = try call(ExportRunsRequest(namespace: namespace, scope: .held)).runs
+        let router = try XCTUnwrap(machines[0].node).cluster.router
+        let route = try XCTUnwrap(router.route(of: ResolveHeldRunsRequest.self))
+        var resume: (() -> Void)?
+        route.screen = { call, request in
+            resume = { route.handler(call, request) }
+            return false
+        }
+        var answer: Result<ImportRunsResponse, GRPCStatus>?
+        let request = ResolveHeldRunsRequest(
+            namespace: namespace, runs: held.map { HeldRun(workflowID: id, runID: $0.runID) })
+        machines[0].loop.deliver { router.call(request, timeout: nil) { answer = $0 } }
+        waitUntil("the call is admitted") { resume != nil }
+        route.screen = nil
+        try halve()
+        machines[0].loop.deliver { resume?() }
+        waitUntil("the call has its answer") { answer != nil }
+        XCTAssertEqual(try answer?.get().results, [ImportResult(outcome: .resolved)])
+    }
+
     func testACallToAllShardsIsNotAnsweredByTheOwnShardAlone() throws {
         try register(namespace)
         try halve()

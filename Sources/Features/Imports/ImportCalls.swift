@@ -82,11 +82,21 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
         let command = ExecutionCommand.updateImport(
             epoch: request.epoch, phase: JournalPhase(rawValue: request.phase.rawValue),
             notes: request.notes.map { JournalNote(key: $0.key, value: $0.value) })
-        guard request.phase != .unspecified, journals.areSeveral else { return changeJournal(by: command, for: call) }
+        guard request.phase != .unspecified else { return changeJournal(by: command, for: call) }
         // A decision has to be later than the runs in all shards, or a restore could have it without them.
         workflows.read(namespace, for: call) { home in
-            journals.sync(with: home.record.journal, for: call) {
-                if call.accept(ofPeer: $0) != nil { changeJournal(by: command, for: call) }
+            guard home.isSpread, let journal = home.record.journal else { return changeJournal(by: command, for: call) }
+            journals.sync(with: journal, for: call) { result in
+                guard let shards = call.accept(ofPeer: result) else { return }
+                // A recovery may have cost the home its decision. No shard could ever follow the opposite one.
+                var next = journal
+                next.phase = JournalPhase(rawValue: request.phase.rawValue)
+                let decided = shards.first { $0.phase != .copying && $0.following(next) == nil }
+                guard journal.phase == .copying, let decided else { return changeJournal(by: command, for: call) }
+                call.fail(
+                    .failedPrecondition,
+                    "another group has the import into namespace '\(namespace)' in the phase '\(decided.phase)': "
+                        + "repeat the command that has led to it")
             }
         }
     }

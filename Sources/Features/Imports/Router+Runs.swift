@@ -10,6 +10,7 @@ extension Router {
     func divide<Request: MethodRequest, Run>(
         _ runs: WritableKeyPath<Request, [Run]>, by id: KeyPath<Run, String>, uploaded: KeyPath<Request, String>? = nil
     ) where Request.Answer == ImportRunsResponse {
+        route(of: Request.self)?.changesAllShards = true
         route(of: Request.self)?.whenSpread = { [unowned self] call, request in
             let (name, all) = (request.namespaceName, request[keyPath: runs])
             guard (1...ImportCalls.requestRunCountMax).contains(all.count) else {

@@ -60,6 +60,8 @@ package final class FileImport {
             children = try AwaitedChildren()
             if let last = try await target.read(), last.source.hasSuffix(moveSuffix) {
                 isRepetition = !last.closesNamespace || [.releasing, .released, .done].contains(last.phase)
+                // Other shards have released their runs, and a recovery has cost the home that decision.
+                if last.phase == .copying, last.releasedCount > 0 { isRepetition = true }
             }
         }
         if checksOnly {

@@ -4,7 +4,7 @@ import RaftoralRouter
 import RaftoralStorage
 
 /// The payload of an entry at which every replica computes checksums of its state. No machine sees it.
-struct VerifyMark {
+package struct VerifyMark {
     /// No protobuf message begins with this byte.
     static let prefix: UInt8 = 0
 
@@ -22,7 +22,7 @@ struct VerifyMark {
 }
 
 extension VerifyMark {
-    init?(_ payload: ArraySlice<UInt8>) {
+    package init?(_ payload: ArraySlice<UInt8>) {
         guard payload.count == 17, payload.first == Self.prefix else { return nil }
         var reader = ByteReader(Array(payload.dropFirst()))
         guard let id = try? reader.fixed64(), let after = try? reader.fixed64() else { return nil }

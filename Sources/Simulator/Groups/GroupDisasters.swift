@@ -73,9 +73,10 @@ final class GroupDisasters {
 
     private func check(_ backup: Backup, of group: GroupID, at cut: Int64) {
         for entry in checker.entries(of: group) where entry.kind == .normal {
-            guard let time = ProposalEnvelope.milliseconds(of: entry.data),
-                (time <= cut) != (entry.index <= backup.index)
-            else { continue }
+            guard let envelope = try? ProposalEnvelope(decoding: entry.data) else { continue }
+            let time = envelope.timeMilliseconds
+            // A mark of `cluster verify` changes no state, so a replica may have passed it.
+            guard (time <= cut) != (entry.index <= backup.index), VerifyMark(envelope.payload) == nil else { continue }
             checker.fail(
                 Self.cutRule, "group \(group) ends at \(backup.index), and \(entry.index) is \(time - cut) ms later")
         }

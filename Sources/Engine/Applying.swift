@@ -14,14 +14,14 @@ public protocol Component: AnyObject {
     func hasSameState(as other: any Component) -> Bool
     /// Computes the feature's derived figures again, and describes one that differs. It is nil if all agree.
     func inconsistency(in engine: ExecutionMachine) -> String?
-    /// Why the namespace cannot be halved now; nil if it can.
-    func obstacle(toHalving namespace: Namespace) -> String?
+    /// What a halving of the namespace has to wait for; nil if nothing.
+    func wait(beforeHalving namespace: Namespace) -> String?
     /// A halving has ended, and the namespace has its new range. Both sides hear of it, with the same state.
     func didNarrow(_ namespace: Namespace, from former: HashRange, in engine: ExecutionMachine)
 }
 
 extension Component {
-    public func obstacle(toHalving _: Namespace) -> String? { nil }
+    public func wait(beforeHalving _: Namespace) -> String? { nil }
     public func didNarrow(_: Namespace, from _: HashRange, in _: ExecutionMachine) {}
 }
 

@@ -27,6 +27,10 @@ extension EngineMachine {
         engine.obstacle(toMoving: namespaces.map(\.bareRecord))
     }
 
+    package func wait(beforeMoving namespaces: [NamespacePlace]) -> String? {
+        engine.wait(beforeMoving: namespaces.map(\.bareRecord))
+    }
+
     package func replaceLostShards(_ shards: [NamespacePlace], of group: GroupID, at index: LogIndex) {
         LostShards.replace(shards.map(\.bareRecord), of: group, at: index, in: engine)
     }

@@ -69,15 +69,11 @@ class ClusterWithSplits(Cluster):
         self.fault_counts[pb.GroupPhase.Name(outcome.phase)] += 1
         if outcome.phase == pb.GROUP_PHASE_SERVING:
             self.spare_places = []
-        return outcome.split.abort_reason
 
     async def mistreat(self, _, seconds):
         kills, begin = [(step, role) for step in STEPS for role in ROLES], time.monotonic()
         self.chance.shuffle(kills)
         for number, (step, role) in enumerate(kills):
             await asyncio.sleep(max(1, begin + seconds * (number + 1) / len(kills) - time.monotonic()))
-            # A story may start a batch job before the freeze, which aborts a halving.
-            for _ in range(5):
-                if "batch job" not in await asyncio.to_thread(self.split, ("far", "default")[number % 2], number % 4 >= 2, step, role):
-                    break
+            await asyncio.to_thread(self.split, ("far", "default")[number % 2], number % 4 >= 2, step, role)
         assert self.fault_counts["GROUP_PHASE_SERVING"] >= 2 and len(self.groups.owners("default")) > 1

@@ -30,11 +30,15 @@ class ClusterOfShards: ClusterOfGroups {
     /// Starts new machines, and returns when they serve the upper half of the source's range.
     @discardableResult
     func halve(_ source: GroupID = .firstWorkflows, nodeCount: Int = 1) throws -> GroupID {
+        waitUntilServing(try planHalving(source, nodeCount: nodeCount))
+    }
+
+    func planHalving(_ source: GroupID = .firstWorkflows, nodeCount: Int = 1) throws -> GroupID {
         let nodes = try addSpares(nodeCount)
         letTimePass(.seconds(1))
         var request = SplitGroupRequest(groupID: source, namespaces: [namespace], nodeIDs: nodes, requestID: "\(nodes)")
         request.halves = true
-        return waitUntilServing(try call(request).groupID)
+        return try call(request).groupID
     }
 
     func engine(of group: GroupID) throws -> ExecutionMachine { try XCTUnwrap(leader(of: group).node).workflows.engine }

@@ -188,6 +188,23 @@ final class SpreadJobsTests: ClusterOfShards {
         XCTAssertEqual(try signalCounts([moved]), [1])
     }
 
+    func test_aHalvingWaitsForTheJobsThatBeginBeforeAndDuringItsCopy() throws {
+        let groups = try spread()
+        let ids = HashRange.parts(4).map { id("w", in: $0) }
+        for id in ids { try start(id) }
+        try signal(rate: 0.1)
+        let plan = try planHalving(groups[1])
+        try signal(job: "slow", rate: 0.025)
+        letTimePass(.seconds(70))
+        XCTAssertEqual(
+            try call(ListGroupsRequest(groupID: plan)).groups.first?.split?.wait,
+            "waiting until the batch jobs of '\(namespace)' end or are stopped")
+        letTimePass(.seconds(15))
+        waitUntilServing(plan)
+        XCTAssertEqual(try [progress(), progress("slow")], ["completed 4 4 0", "completed 4 4 0"])
+        XCTAssertEqual(try signalCounts(ids), [2, 2, 2, 2])
+    }
+
     func test_aShardThatWasDownStartsItsPartOnlyIfTheJobIsRecent() throws {
         let groups = try spread()
         let ids = try groups.flatMap { try startWorkflows(1, in: $0) }

@@ -66,6 +66,7 @@ extension GroupSummary {
         case .planned:
             guard let split else { return "planned" }
             if split.isFrozen { return "switching" }
+            if split.caughtUpNodeIDs.count == nodeIDs.count, !split.wait.isEmpty { return split.wait }
             let share = min(1, Double(split.copiedByteCount) / Double(max(1, split.byteCount)))
             return "copying, \(Int(share * 100)) %, \(split.caughtUpNodeIDs.count) of \(nodeIDs.count) nodes caught up"
         default: return leaderNodeID == .none ? "no leader" : hasStrays ? "serving, deleting the other half" : "serving"

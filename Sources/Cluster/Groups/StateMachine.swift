@@ -58,6 +58,8 @@ package protocol StateMachine: AnyObject {
     var ownedNamespaces: [NamespacePlace] { get }
     /// Why these namespaces cannot move to a new group now; nil if they can.
     func obstacle(toMoving namespaces: [NamespacePlace]) -> String?
+    /// What has to end before these namespaces are frozen; nil if nothing.
+    func wait(beforeMoving namespaces: [NamespacePlace]) -> String?
     /// To be proposed without a proposal object.
     func payload(for entry: SplitEntry) -> [UInt8]
 }
@@ -95,6 +97,7 @@ extension StateMachine {
     package func replaceLostShards(_: [NamespacePlace], of _: GroupID, at _: LogIndex) {}
     package var ownedNamespaces: [NamespacePlace] { [] }
     package func obstacle(toMoving namespaces: [NamespacePlace]) -> String? { nil }
+    package func wait(beforeMoving namespaces: [NamespacePlace]) -> String? { nil }
     package func payload(for entry: SplitEntry) -> [UInt8] { [] }
     /// The membership is small, and a node with a larger disk has to be able to join.
     package func mayUseReserve(_ payload: ArraySlice<UInt8>) -> Bool { true }

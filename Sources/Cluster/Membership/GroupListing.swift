@@ -85,6 +85,7 @@ final class GroupListing {
     private func progress(of plan: GroupRecord) -> SplitProgress {
         let (size, split) = (cluster.disk.reserve.storeByteCount, group.raft.machine.split)
         var progress = SplitProgress(isFrozen: split?.plan == plan.groupID && split?.phase == .frozen)
+        progress.wait = group.raft.machine.wait(beforeMoving: plan.namespaces) ?? ""
         for founder in plan.founders {
             let match = group.raft.progress(of: founder)?.match ?? 0
             let hasImage = progress.isFrozen || match > 0

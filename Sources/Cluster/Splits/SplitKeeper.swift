@@ -90,7 +90,7 @@ final class SplitKeeper {
         guard local.takesCommands else { return }
         preparation.check(now: now) { [weak self] in
             guard let self, isInCharge, state.record(of: plan.groupID)?.phase == .planned,
-                group.machine.split?.plan ?? 0 < plan.groupID,
+                group.machine.split?.plan ?? 0 < plan.groupID, group.machine.wait(beforeMoving: plan.namespaces) == nil,
                 propose(entry: .split(plan: plan.groupID, founders: plan.founders, namespaces: plan.namespaces))
             else { return }
             proposedPlan = plan.groupID

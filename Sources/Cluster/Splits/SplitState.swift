@@ -37,7 +37,7 @@ extension NamespacePlace {
 /// The entries that the cluster proposes to a group of workflows. Each may be applied late, and more than once.
 package enum SplitEntry {
     /// Freezes the namespaces. It has no effect during another split, or unless the plan is newer than the last one. If the
-    /// namespaces cannot move, the machine records the plan as aborted.
+    /// namespaces cannot move, the machine records the plan as aborted. If they only have to wait, it has no effect either.
     case split(plan: GroupID, founders: [NodeID], namespaces: [NamespacePlace])
     /// Records the outcome, on the new side if `plan` is the machine's group. The old side also takes it for a newer plan that never
     /// froze: after an abort it changes nothing else, and after a commit, which a recovered replica has missed, it gives up `namespaces`.

@@ -13,6 +13,8 @@ extension ExecutionCommand.Split: GroupCommand {
             engine.split = SplitRecord(plan: plan, phase: .aborted)
             throw .precondition(reason)
         }
+        // The entry changes nothing, as if it were lost, so the leader proposes it again.
+        if let reason = engine.wait(beforeMoving: namespaces) { throw .precondition(reason) }
         engine.split = SplitRecord(
             plan: plan, phase: .frozen, source: GroupOrigin(groupID: engine.group, splitIndex: change.index),
             founders: founders, namespaces: namespaces.map(\.number),
@@ -68,6 +70,15 @@ extension ExecutionMachine {
         return records.lazy.compactMap(splits.obstacle).first
     }
 
+    /// What has to end before these ranges are frozen; nil if nothing.
+    package func wait(beforeMoving records: [NamespaceRecord]) -> String? {
+        for record in records {
+            guard let namespace = namespaces[held: record.number], namespace.range != record.hashRange else { continue }
+            if let reason = components.compactMap({ $0.wait(beforeHalving: namespace) }).first { return reason }
+        }
+        return nil
+    }
+
     /// The id of the run that this entry has begun. It names the group that had the log at that time, so a move does not change it.
     package func runID(at index: LogIndex) -> RunID {
         RunID(group: origins.first { index <= $0.splitIndex }?.groupID ?? group, index: index)
@@ -100,10 +111,8 @@ struct Splits {
         guard record.hashRange == namespace.range.halves?.upper else {
             return "the range that group \(group) has of '\(record.name)' has changed: try again"
         }
-        guard namespace.record.journal?.isUnfinished != true else {
-            return "the namespace '\(record.name)' has an unfinished import: finish or undo it before you halve it"
-        }
-        return engine.components.lazy.compactMap { $0.obstacle(toHalving: namespace) }.first
+        guard namespace.record.journal?.isUnfinished == true else { return nil }
+        return "the namespace '\(record.name)' has an unfinished import: finish or undo it before you halve it"
     }
 
     /// What is frozen follows from the record of the split and from the group, because both sides load the same store.

@@ -202,10 +202,9 @@ package final class Batches: Feature, JobKeeper {
         }
     }
 
-    package func obstacle(toHalving namespace: Namespace) -> String? {
+    package func wait(beforeHalving namespace: Namespace) -> String? {
         guard running.contains(where: { $0.namespace == namespace.number }) else { return nil }
-        return
-            "a batch job runs in the namespace '\(namespace.name)': wait for its end, or stop it, before you halve it"
+        return "waiting until the batch jobs of '\(namespace.name)' end or are stopped"
     }
 
     package func dropJobs(outside namespaces: Namespaces) {

@@ -1446,7 +1446,7 @@ const ProtobufCMessageDescriptor raftoral__group_summary__descriptor =
   (ProtobufCMessageInit) raftoral__group_summary__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__split_progress__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__split_progress__field_descriptors[8] =
 {
   {
     "source_group_id",
@@ -1532,6 +1532,18 @@ static const ProtobufCFieldDescriptor raftoral__split_progress__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "wait",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SplitProgress, wait),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__split_progress__field_indices_by_name[] = {
   6,   /* field[6] = abort_reason */
@@ -1541,11 +1553,12 @@ static const unsigned raftoral__split_progress__field_indices_by_name[] = {
   4,   /* field[4] = is_frozen */
   5,   /* field[5] = is_settled */
   0,   /* field[0] = source_group_id */
+  7,   /* field[7] = wait */
 };
 static const ProtobufCIntRange raftoral__split_progress__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__split_progress__descriptor =
 {
@@ -1555,7 +1568,7 @@ const ProtobufCMessageDescriptor raftoral__split_progress__descriptor =
   "Raftoral__SplitProgress",
   "raftoral",
   sizeof(Raftoral__SplitProgress),
-  7,
+  8,
   raftoral__split_progress__field_descriptors,
   raftoral__split_progress__field_indices_by_name,
   1,  raftoral__split_progress__number_ranges,

@@ -569,8 +569,10 @@ public struct SplitProgress: WireMessage {
     /// The source has recorded the outcome, and can be split again.
     public var isSettled: Bool
     public var abortReason: String
+    /// What has to end before the namespaces are frozen.
+    public var wait: String
 
-    public init(sourceGroupID: GroupID = 0, caughtUpNodeIDs: [NodeID] = [], copiedByteCount: UInt64 = 0, byteCount: UInt64 = 0, isFrozen: Bool = false, isSettled: Bool = false, abortReason: String = "") {
+    public init(sourceGroupID: GroupID = 0, caughtUpNodeIDs: [NodeID] = [], copiedByteCount: UInt64 = 0, byteCount: UInt64 = 0, isFrozen: Bool = false, isSettled: Bool = false, abortReason: String = "", wait: String = "") {
         self.sourceGroupID = sourceGroupID
         self.caughtUpNodeIDs = caughtUpNodeIDs
         self.copiedByteCount = copiedByteCount
@@ -578,6 +580,7 @@ public struct SplitProgress: WireMessage {
         self.isFrozen = isFrozen
         self.isSettled = isSettled
         self.abortReason = abortReason
+        self.wait = wait
     }
 }
 
@@ -602,11 +605,13 @@ extension SplitProgress: ProtobufMessage {
             byteCount: raw.pointee.byte_count,
             isFrozen: raw.pointee.is_frozen != 0,
             isSettled: raw.pointee.is_settled != 0,
-            abortReason: try FieldReader.text(raw.pointee.abort_reason, "raftoral.SplitProgress.abort_reason"))
+            abortReason: try FieldReader.text(raw.pointee.abort_reason, "raftoral.SplitProgress.abort_reason"),
+            wait: try FieldReader.text(raw.pointee.wait, "raftoral.SplitProgress.wait"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.wait.isEmpty { writer.text(8, self.wait) }
         if !self.abortReason.isEmpty { writer.text(7, self.abortReason) }
         if self.isSettled { writer.varint(6, self.isSettled ? 1 : 0) }
         if self.isFrozen { writer.varint(5, self.isFrozen ? 1 : 0) }

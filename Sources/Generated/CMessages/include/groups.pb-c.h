@@ -340,10 +340,14 @@ struct  Raftoral__SplitProgress
    */
   protobuf_c_boolean is_settled;
   char *abort_reason;
+  /*
+   * what has to end before the namespaces are frozen
+   */
+  char *wait;
 };
 #define RAFTORAL__SPLIT_PROGRESS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__split_progress__descriptor) \
-    , 0, 0,NULL, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
+    , 0, 0,NULL, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*

@@ -37,6 +37,7 @@ final class ValidationTests: XCTestCase {
     func test_aCommandBeyondALimitNamesItsCause() {
         bench.start()
         let signals = Array(repeating: Temporal.Command.Attributes.signal(to: "x"), count: OutboxPart.outgoingCountMax)
+        let children = (0..<ChildPart.openChildCountMax).map { Temporal.Command.Attributes.startChild("c\($0)") }
         let cases: [([Temporal.Command.Attributes], Temporal.WorkflowTaskFailedCause?)] = [
             ([.timer("t", -1)], .badStartTimerAttributes),
             ([.activity(retry: .init(maximumAttempts: -1))], .badScheduleActivityAttributes),
@@ -47,6 +48,7 @@ final class ValidationTests: XCTestCase {
             ),
             ([memo("a"), memo("a")], nil), ([memo("a"), memo("b")], .badModifyWorkflowPropertiesAttributes),
             (signals, nil), (signals + [.signal(to: "x")], .pendingSignalsLimitExceeded),
+            (children, nil), (children + [.startChild("x")], .pendingChildWorkflowsLimitExceeded),
         ]
         let context = ApplyContext(group: .firstWorkflows, index: 2, timeMilliseconds: bench.now)
         let change = bench.machine.makeChange(context)

@@ -44,13 +44,17 @@ extension ListedStore {
             steps += page.steps
         }
         XCTAssertEqual(page.job.doneCount, job.totalCount)
-        return steps.map { step in
-            switch try? ExecutionCommand(stored: step.commands.first ?? []) {
-            case .delete(let deletion): (deletion.execution?.runID ?? "") + step.newestRunID
-            case .terminate(let end): end.request.workflowExecution?.workflowID ?? ""
-            case .reset(let reset): reset.request.workflowExecution?.runID ?? ""
-            default: step.problem
-            }
+        return steps.map(\.target)
+    }
+}
+
+extension Step {
+    fileprivate var target: String {
+        switch try? ExecutionCommand(stored: commands.first ?? []) {
+        case .delete(let deletion): (deletion.execution?.runID ?? "") + newestRunID
+        case .terminate(let end): end.request.workflowExecution?.workflowID ?? ""
+        case .reset(let reset): reset.request.workflowExecution?.runID ?? ""
+        default: problem
         }
     }
 }
@@ -90,6 +94,37 @@ final class BatchesTests: XCTestCase {
             let page = try store.page(of: job)
             XCTAssertTrue(page.isCut && !page.isLast)
             XCTAssertEqual(page.steps.count, 257)
+        }
+    }
+
+    /// A new leader may plan from progress that lacks its predecessor's last steps, while the store has their effects.
+    func test_aPlanFromOldProgressSkipsNoRun() throws {
+        for (countMax, hasSuccessors) in [(100, true), (0, false)] {
+            let (store, bench) = (try ListedStore(), try ScheduleBench(level: 8))
+            let batches = try Batches(nil, in: bench.engine)
+            bench.engine.components = [batches]
+            for id in ["a", "b", "c"] { store.next(id) }
+            let job = try store.job(.deletionOperation(.init()), "WorkflowType = 'Order'", countMax: countMax)
+            bench.apply(
+                .startBatch(request: job.request, totalCount: 3, position: job.position, selection: job.selection))
+            for id in ["a", "b", "c"] where hasSuccessors { store.next(id) }
+            var left = Set(store.runs.map { "run-\($0.index)" })
+            func take(_ steps: [Step]) {
+                for step in steps where bench.apply(.batchStep(step)) == .done {
+                    guard let place = store.runs.firstIndex(where: { "run-\($0.index)" == step.target }) else {
+                        continue
+                    }
+                    store.change(place) { $0.shape = { $0.isDeleted = true } }
+                    store.end(place)
+                    left.remove(step.target)
+                }
+            }
+            let old = batches.running[0]
+            take(try store.page(of: old).steps.filter { $0.doneCount == 0 })
+            take(try store.page(of: old).steps)
+            for _ in 0..<3 { take(try store.page(of: batches.running[0]).steps) }
+            XCTAssertEqual(left, [], "\(countMax)")
+            XCTAssertEqual(batches.running[0].completedCount, 3, "\(countMax)")
         }
     }
 
@@ -144,22 +179,18 @@ final class BatchesTests: XCTestCase {
             XCTAssertEqual(bench.apply(.batchStep(step)), .refused(.outdated))
             XCTAssertEqual([bench.engine.runCount, bench.engine.runningCount], [2, runningCount])
         }
-        let part = ExecutionCommand.batchStep(Step(job: 1, isPart: true))
+        let part = ExecutionCommand.batchStep(Step(job: 1, isPart: true, hash: 1))
         XCTAssertEqual([bench.apply(part), bench.apply(part)], [.done, .refused(.outdated)])
         XCTAssertEqual(batches.running.map(\.doneCount), [0])
     }
 
-    func test_aRefusedRepairOfAChildFailsItsParent() throws {
+    func test_aRefusedPartFailsItsWorkflow() throws {
         let (bench, batches) = try bench()
-        var start = ExecutionCommand.StartBatch(request: .init(jobID: "repair", operation: reset))
-        start.variant = BatchVariant(repairs: true)
-        bench.apply(.startBatch(start))
-        var parent = Step(job: try XCTUnwrap(batches.job("repair", in: 0)).number)
-        var child = parent
-        (child.isPart, child.problem, parent.partCount) = (true, "no room", 1)
+        let child = Step(job: 1, problem: "no room", isPart: true, hash: 1)
+        let parent = Step(job: 1, previousHash: 1, hash: 2)
         XCTAssertEqual(
             [bench.apply(.batchStep(child)), bench.apply(.batchStep(parent))], [.done, .refused(.outdated)])
-        let job = try XCTUnwrap(batches.job("repair", in: 0))
+        let job = try XCTUnwrap(batches.job("j", in: 0))
         XCTAssertEqual([job.completedCount, job.failedCount], [0, 1])
         XCTAssertEqual(job.problem, "no room")
     }

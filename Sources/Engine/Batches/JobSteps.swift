@@ -70,7 +70,9 @@ extension ExecutionCommand.BatchStep: AnyLevelCommand {
     /// One entry acts on the run and advances the job, so each happens once.
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         var step = self
-        if !engine.rules.jobsFollowWorkflows { (step.newestRunID, step.isPart, step.partCount) = ("", false, 0) }
+        if !engine.rules.jobsFollowWorkflows {
+            (step.newestRunID, step.isPart, step.previousHash, step.hash) = ("", false, 0, 0)
+        }
         guard let keeper = engine.components.lazy.compactMap({ $0 as? any JobKeeper }).first,
             keeper.isNext(step, in: engine.scope.number)
         else { throw .outdated }

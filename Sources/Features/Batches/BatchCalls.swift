@@ -36,8 +36,7 @@ struct BatchCalls {
         request.executions += request.targetExecutions.map { .init(workflowID: $0.businessID, runID: $0.runID) }
         request.executions.removeAll { !known.insert($0.encoded()).inserted }
         request.targetExecutions = []
-        let fingerprint = bytes.reduce(0xCBF2_9CE4_8422_2325 as UInt64) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
-        var start = ExecutionCommand.StartBatch(request: request, fingerprint: fingerprint, variant: variant)
+        var start = ExecutionCommand.StartBatch(request: request, fingerprint: bytes.fingerprint, variant: variant)
         if let range = workflows.engine.namespaces[name]?.range, !range.isWhole { start.part = .init(hashRange: range) }
         select(for: start, in: name, for: call) { propose($0, in: name, for: call) }
     }

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralStorage
 import RaftoralWorkflows
@@ -76,12 +77,18 @@ struct BatchPage: Sendable {
         }
         isCut = made.last?.isPart ?? true
         for var step in made {
-            (step.job, step.doneCount, step.partCount, step.position) = (
-                job.number, job.doneCount, job.partCount, job.position
+            (step.job, step.doneCount, step.previousHash, step.position) = (
+                job.number, job.doneCount, job.lastStepHash, job.position
             )
-            if step.isPart { job.partCount += 1 } else { job.completedCount += 1 }
+            step.hash = ExecutionCommand.batchStep(step).encoded().fingerprint
+            job.lastStepHash = step.hash
+            if !step.isPart { job.completedCount += 1 }
             steps.append(step)
             byteCount += step.commands.reduce(0) { $0 + $1.count }
         }
     }
+}
+
+extension [UInt8] {
+    var fingerprint: UInt64 { reduce(into: StableHash()) { $0.add(UInt64($1)) }.value }
 }

@@ -198,7 +198,7 @@ package final class Batches: Feature, JobKeeper {
     package func isNext(_ step: ExecutionCommand.BatchStep, in namespace: Namespace.Number) -> Bool {
         running.contains {
             $0.number == step.job && $0.namespace == namespace && $0.doneCount == step.doneCount
-                && $0.partCount == step.partCount && $0.part?.hasEnded != true
+                && $0.lastStepHash == step.previousHash && $0.part?.hasEnded != true
         }
     }
 
@@ -223,19 +223,17 @@ package final class Batches: Feature, JobKeeper {
 
     package func didTake(_ step: ExecutionCommand.BatchStep, problem: String?) {
         guard let place = running.firstIndex(where: { $0.number == step.job }) else { return }
-        running[place].wait = ""
-        // A parent would fail again without the repair of its child. Counting it now makes its remaining steps outdated.
-        let continues = step.isPart && (problem == nil || running[place].variant?.repairs != true)
-        if !continues { running[place].position = step.position }
-        if continues {
-            running[place].partCount += 1
-        } else if let problem {
+        (running[place].wait, running[place].lastStepHash) = ("", step.hash)
+        changed.insert(step.job)
+        // A part that fails counts for its workflow, which makes the remaining steps outdated.
+        guard !step.isPart || problem != nil else { return }
+        running[place].position = step.position
+        if let problem {
             running[place].failedCount += 1
             running[place].problem = Self.shortened(problem)
         } else {
             running[place].completedCount += 1
         }
-        changed.insert(step.job)
     }
 }
 

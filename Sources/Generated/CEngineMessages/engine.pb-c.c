@@ -8683,18 +8683,6 @@ static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descrip
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "part_count",
-    141,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_INT64,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__BatchJob, part_count),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
     "wait",
     142,
     PROTOBUF_C_LABEL_NONE,
@@ -8703,6 +8691,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descrip
     offsetof(Raftoral__Engine__BatchJob, wait),
     NULL,
     &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_step_hash",
+    143,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, last_step_hash),
+    NULL,
+    NULL,
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
@@ -8748,10 +8748,10 @@ static const unsigned raftoral__engine__batch_job__field_indices_by_name[] = {
   8,   /* field[8] = completed_count */
   9,   /* field[9] = failed_count */
   3,   /* field[3] = fingerprint */
+  14,   /* field[14] = last_step_hash */
   1,   /* field[1] = namespace */
   0,   /* field[0] = number */
   17,   /* field[17] = part */
-  13,   /* field[13] = part_count */
   10,   /* field[10] = position */
   15,   /* field[15] = principal */
   11,   /* field[11] = problem */
@@ -8761,12 +8761,13 @@ static const unsigned raftoral__engine__batch_job__field_indices_by_name[] = {
   4,   /* field[4] = state */
   7,   /* field[7] = total_count */
   16,   /* field[16] = variant */
-  14,   /* field[14] = wait */
+  13,   /* field[13] = wait */
 };
-static const ProtobufCIntRange raftoral__engine__batch_job__number_ranges[5 + 1] =
+static const ProtobufCIntRange raftoral__engine__batch_job__number_ranges[6 + 1] =
 {
   { 1, 0 },
   { 140, 12 },
+  { 142, 13 },
   { 170, 15 },
   { 180, 16 },
   { 340, 17 },
@@ -8783,7 +8784,7 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor =
   18,
   raftoral__engine__batch_job__field_descriptors,
   raftoral__engine__batch_job__field_indices_by_name,
-  5,  raftoral__engine__batch_job__number_ranges,
+  6,  raftoral__engine__batch_job__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__batch_job__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -9227,7 +9228,7 @@ const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor =
   (ProtobufCMessageInit) raftoral__engine__start_batch__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__batch_step__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__engine__batch_step__field_descriptors[11] =
 {
   {
     "job",
@@ -9338,12 +9339,24 @@ static const ProtobufCFieldDescriptor raftoral__engine__batch_step__field_descri
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "part_count",
-    142,
+    "previous_hash",
+    143,
     PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_INT64,
+    PROTOBUF_C_TYPE_UINT64,
     0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__BatchStep, part_count),
+    offsetof(Raftoral__Engine__BatchStep, previous_hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "hash",
+    144,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchStep, hash),
     NULL,
     NULL,
     0,             /* flags */
@@ -9354,19 +9367,21 @@ static const unsigned raftoral__engine__batch_step__field_indices_by_name[] = {
   2,   /* field[2] = commands */
   1,   /* field[1] = done_count */
   5,   /* field[5] = first_run_id */
+  10,   /* field[10] = hash */
   8,   /* field[8] = is_part */
   0,   /* field[0] = job */
   6,   /* field[6] = may_wait */
   7,   /* field[7] = newest_run_id */
-  9,   /* field[9] = part_count */
   3,   /* field[3] = position */
+  9,   /* field[9] = previous_hash */
   4,   /* field[4] = problem */
 };
-static const ProtobufCIntRange raftoral__engine__batch_step__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__batch_step__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 140, 7 },
-  { 0, 10 }
+  { 143, 9 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__batch_step__descriptor =
 {
@@ -9376,10 +9391,10 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_step__descriptor =
   "Raftoral__Engine__BatchStep",
   "raftoral.engine",
   sizeof(Raftoral__Engine__BatchStep),
-  10,
+  11,
   raftoral__engine__batch_step__field_descriptors,
   raftoral__engine__batch_step__field_indices_by_name,
-  2,  raftoral__engine__batch_step__number_ranges,
+  3,  raftoral__engine__batch_step__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__batch_step__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

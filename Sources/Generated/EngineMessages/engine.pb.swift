@@ -2076,17 +2076,16 @@ public struct BatchJob: ComparedByEncoding {
     /// From protocol level 8 on.
     /// with a filter; `position` is behind its last run.
     public var selection: Optional<BatchSelection>
-    /// Of the steps that were only parts.
-    public var partCount: Int64
     /// Why its next step has been put off.
     public var wait: String
+    public var lastStepHash: UInt64
     /// Who has started it, as events have it.
     public var principal: [UInt8]
     public var variant: Optional<BatchVariant>
     /// In a spread namespace.
     public var part: Optional<BatchPart>
 
-    public init(number: LogIndex = 0, namespace: UInt32 = 0, request: Temporal.StartBatchOperationRequest, fingerprint: UInt64 = 0, state: Temporal.BatchOperationState = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, totalCount: Int64 = 0, completedCount: Int64 = 0, failedCount: Int64 = 0, position: ListPosition? = nil, problem: String = "", selection: BatchSelection? = nil, partCount: Int64 = 0, wait: String = "", principal: [UInt8] = [], variant: BatchVariant? = nil, part: BatchPart? = nil) {
+    public init(number: LogIndex = 0, namespace: UInt32 = 0, request: Temporal.StartBatchOperationRequest, fingerprint: UInt64 = 0, state: Temporal.BatchOperationState = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, totalCount: Int64 = 0, completedCount: Int64 = 0, failedCount: Int64 = 0, position: ListPosition? = nil, problem: String = "", selection: BatchSelection? = nil, wait: String = "", lastStepHash: UInt64 = 0, principal: [UInt8] = [], variant: BatchVariant? = nil, part: BatchPart? = nil) {
         self.number = number
         self.namespace = namespace
         self.request = request
@@ -2100,8 +2099,8 @@ public struct BatchJob: ComparedByEncoding {
         self.position = position
         self.problem = problem
         self.selection = selection
-        self.partCount = partCount
         self.wait = wait
+        self.lastStepHash = lastStepHash
         self.principal = principal
         self.variant = variant
         self.part = part
@@ -2136,8 +2135,8 @@ extension BatchJob: ProtobufMessage {
             position: try FieldReader.message(raw.pointee.position),
             problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.BatchJob.problem"),
             selection: try FieldReader.message(raw.pointee.selection),
-            partCount: raw.pointee.part_count,
             wait: try FieldReader.text(raw.pointee.wait, "raftoral.engine.BatchJob.wait"),
+            lastStepHash: raw.pointee.last_step_hash,
             principal: FieldReader.bytes(raw.pointee.principal),
             variant: try FieldReader.message(raw.pointee.variant),
             part: try FieldReader.message(raw.pointee.part))
@@ -2148,8 +2147,8 @@ extension BatchJob: ProtobufMessage {
         if let value = self.part { do { let mark = writer.count; value.write(to: &writer); writer.header(340, since: mark) } }
         if let value = self.variant { do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) } }
         if !self.principal.isEmpty { writer.bytes(170, self.principal) }
+        if self.lastStepHash != 0 { writer.varint(143, UInt64(truncatingIfNeeded: self.lastStepHash)) }
         if !self.wait.isEmpty { writer.text(142, self.wait) }
-        if self.partCount != 0 { writer.varint(141, UInt64(truncatingIfNeeded: self.partCount)) }
         if let value = self.selection { do { let mark = writer.count; value.write(to: &writer); writer.header(140, since: mark) } }
         if !self.problem.isEmpty { writer.text(12, self.problem) }
         if let value = self.position { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
@@ -2431,10 +2430,12 @@ extension ExecutionCommand {
         public var newestRunID: String
         /// A further step for the same workflow follows, so this one is not counted.
         public var isPart: Bool
-        /// Of the steps before it that were parts.
-        public var partCount: Int64
+        /// Two leaders' plans may number different steps alike, so each step names the one that it was planned to follow.
+        public var previousHash: UInt64
+        /// Of the step as it was planned, with `previous_hash`.
+        public var hash: UInt64
 
-        public init(job: LogIndex = 0, doneCount: Int64 = 0, commands: [[UInt8]] = [], position: ListPosition? = nil, problem: String = "", firstRunID: String = "", mayWait: Bool = false, newestRunID: String = "", isPart: Bool = false, partCount: Int64 = 0) {
+        public init(job: LogIndex = 0, doneCount: Int64 = 0, commands: [[UInt8]] = [], position: ListPosition? = nil, problem: String = "", firstRunID: String = "", mayWait: Bool = false, newestRunID: String = "", isPart: Bool = false, previousHash: UInt64 = 0, hash: UInt64 = 0) {
             self.job = job
             self.doneCount = doneCount
             self.commands = commands
@@ -2444,7 +2445,8 @@ extension ExecutionCommand {
             self.mayWait = mayWait
             self.newestRunID = newestRunID
             self.isPart = isPart
-            self.partCount = partCount
+            self.previousHash = previousHash
+            self.hash = hash
         }
     }
 }
@@ -2464,12 +2466,14 @@ extension ExecutionCommand.BatchStep: ProtobufMapped {
             mayWait: raw.pointee.may_wait != 0,
             newestRunID: try FieldReader.text(raw.pointee.newest_run_id, "raftoral.engine.BatchStep.newest_run_id"),
             isPart: raw.pointee.is_part != 0,
-            partCount: raw.pointee.part_count)
+            previousHash: raw.pointee.previous_hash,
+            hash: raw.pointee.hash)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
-        if self.partCount != 0 { writer.varint(142, UInt64(truncatingIfNeeded: self.partCount)) }
+        if self.hash != 0 { writer.varint(144, UInt64(truncatingIfNeeded: self.hash)) }
+        if self.previousHash != 0 { writer.varint(143, UInt64(truncatingIfNeeded: self.previousHash)) }
         if self.isPart { writer.varint(141, self.isPart ? 1 : 0) }
         if !self.newestRunID.isEmpty { writer.text(140, self.newestRunID) }
         if self.mayWait { writer.varint(7, self.mayWait ? 1 : 0) }

@@ -1402,13 +1402,10 @@ struct  Raftoral__Engine__BatchJob
    */
   Raftoral__Engine__BatchSelection *selection;
   /*
-   * of the steps that were only parts
-   */
-  int64_t part_count;
-  /*
    * why its next step has been put off
    */
   char *wait;
+  uint64_t last_step_hash;
   /*
    * who has started it, as events have it
    */
@@ -1421,7 +1418,7 @@ struct  Raftoral__Engine__BatchJob
 };
 #define RAFTORAL__ENGINE__BATCH_JOB__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_job__descriptor) \
-    , 0, 0, NULL, 0, TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_UNSPECIFIED, 0, 0, 0, 0, 0, NULL, (char *)protobuf_c_empty_string, NULL, 0, (char *)protobuf_c_empty_string, {0,NULL}, NULL, NULL }
+    , 0, 0, NULL, 0, TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_UNSPECIFIED, 0, 0, 0, 0, 0, NULL, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, {0,NULL}, NULL, NULL }
 
 
 /*
@@ -1583,13 +1580,17 @@ struct  Raftoral__Engine__BatchStep
    */
   protobuf_c_boolean is_part;
   /*
-   * of the steps before it that were parts
+   * Two leaders' plans may number different steps alike, so each step names the one that it was planned to follow.
    */
-  int64_t part_count;
+  uint64_t previous_hash;
+  /*
+   * of the step as it was planned, with `previous_hash`
+   */
+  uint64_t hash;
 };
 #define RAFTORAL__ENGINE__BATCH_STEP__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_step__descriptor) \
-    , 0, 0, 0,NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0 }
+    , 0, 0, 0,NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__EndBatch

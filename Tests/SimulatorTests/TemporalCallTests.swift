@@ -35,6 +35,31 @@ final class TemporalCallTests: XCTestCase {
         XCTAssertEqual(end(of: node.send(poll)), "ok after 60 s")
     }
 
+    func testAChangeOfAllActivitiesFailsIfOneRefusesIt() throws {
+        let minute = Temporal.Duration(seconds: 60)
+        try Tenant("shop", on: node).begin(
+            "w",
+            [("a", nil), ("b", minute)].map {
+                .scheduleActivityTaskCommandAttributes(
+                    .init(
+                        activityID: $0, activityType: .init(name: "t"), scheduleToCloseTimeout: $1,
+                        startToCloseTimeout: minute))
+            })
+        var request = Temporal.UpdateActivityOptionsRequest(namespace: "shop", execution: execution)
+        (request.activity, request.updateMask) = (.matchAll(true), .init(paths: ["start_to_close_timeout"]))
+        XCTAssertEqual(end(of: node.send(request)), "invalidArgument after 0 s")
+    }
+
+    func testAResetOfAllActivitiesSucceedsIfOneEndsMeanwhile() throws {
+        _ = try Tenant("shop", on: node).activityTask("w", of: 2)
+        let last = try node.ask(Temporal.PollActivityTaskQueueRequest(namespace: "shop", taskQueue: .init(name: "w")))
+        var request = Temporal.ResetActivityRequest(namespace: "shop", execution: execution)
+        request.activity = .matchAll(true)
+        let reset = node.send(request)
+        try node.ask(Temporal.RespondActivityTaskCompletedRequest(taskToken: last.taskToken, namespace: "shop"))
+        XCTAssertEqual(end(of: reset), "ok after 0 s")
+    }
+
     func testARequestForTheCloseEventWaitsOnce() throws {
         try Tenant("shop", on: node).start("w")
         let request = Temporal.GetWorkflowExecutionHistoryRequest(

@@ -111,12 +111,28 @@ struct ActivityControls: NamespaceService {
     ) {
         workflows.read(execution, in: namespace, for: call) { run in
             let ids = run.activities.open.map(\.attributes).filter(isMeant).map(\.activityID)
-            guard let last = ids.last else { return call.fail(.notFound, "the workflow has no such open activity") }
-            // The log keeps their order: when the last one is done, all are.
-            for id in ids.dropLast() {
-                dispatcher.propose(command(run.execution, id), in: namespace, by: call.principal) { _ in }
+            guard !ids.isEmpty else { return call.fail(.notFound, "the workflow has no such open activity") }
+            var (openCount, decisive): (Int, Outcome?) = (ids.count, nil)
+            for id in ids {
+                dispatcher.propose(command(run.execution, id), in: namespace, by: call.principal) { outcome in
+                    if Self.weight(of: outcome) >= decisive.map(Self.weight) ?? 0 { decisive = outcome }
+                    openCount -= 1
+                    guard openCount == 0, let decisive else { return }
+                    if let response { return call.respond(to: decisive, with: response) }
+                    if call.succeeded(decisive) != nil { call.respond([]) }
+                }
             }
-            execute(command(run.execution, last), for: call, response: response)
+        }
+    }
+
+    private typealias Outcome = Result<ExecutionResult, CommandError>
+
+    /// A failure decides the answer. An activity that has ended meanwhile does so only if all have.
+    private static func weight(of outcome: Outcome) -> Int {
+        switch outcome {
+        case .success(.refused(.notFound)): 0
+        case .success(.refused), .success(.duplicate), .failure: 2
+        case .success: 1
         }
     }
 }

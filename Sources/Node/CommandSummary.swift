@@ -84,7 +84,8 @@ package struct CommandSummary {
         case .startBatch(let command): destroys(command.request.jobID)
         case .updateNamespace(let command):
             (target, isDestructive) = (
-                namespace, command.retentionMilliseconds != 0 || command.coldStorage?.isOn == false
+                namespace,
+                command.deprecates || command.retentionMilliseconds != 0 || command.coldStorage?.isOn == false
             )
         case .searchAttributes(let command):
             if !command.removed.isEmpty { destroys(command.removed.joined(separator: ",")) }

@@ -78,6 +78,8 @@ def make_mistakes(loaded):
     loaded.command("workflow", "cancel", "run-0")
     loaded.command("workflow", "terminate", "run-1")
     loaded.command("namespace", "update", "default", "--retention", "1s")
+    loaded.command("namespace", "create", "old")
+    loaded.command("namespace", "deprecate", "old")
     loaded.command("namespace", "delete", "shop", "--yes")
 
 
@@ -129,6 +131,7 @@ def test_the_log_shows_the_mistakes_and_nothing_else(archive):
         ("cancel", "default", "run-0"),
         ("terminate", "default", "run-1"),
         ("update-namespace", "default", "default"),
+        ("update-namespace", "old", "old"),
         ("delete-namespace", "shop", "shop"),
     ]
     assert "gone\\u001b[2J" in archive.run("log", "--destructive")[1]

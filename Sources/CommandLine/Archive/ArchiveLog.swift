@@ -15,7 +15,10 @@ extension ArchiveCommand {
                 state before one of them. A time is \(PastTime.forms).
                 """)
         @OptionGroup var options: Options
-        @Flag(help: "Show only deletions, terminations, resets, cancellations, batch jobs and changes of a retention.")
+        @Flag(
+            help:
+                "Show only deletions, terminations, resets, cancellations, batch jobs, deprecations and changes of a retention."
+        )
         var destructive = false
         @Option(help: ArgumentHelp("The first time to show.", valueName: "time"), transform: PastTime.argument)
         var since: PastTime?

@@ -166,4 +166,24 @@ final class BoundTests: XCTestCase {
             XCTAssertEqual(list.firstDeadline.map { list[$0.index].timerID }, first?.timerID, "step \(step)")
         }
     }
+
+    func test_aChainRefusesSignalsWhileItsRecentRequestIDsAreTooLarge() {
+        let (bench, padding) = (Bench(), String(repeating: "r", count: 935))
+        func signal(_ number: Int) -> ExecutionResult { bench.signal("s", requestID: "\(10_000 + number)" + padding) }
+        // Each id counts as 1,000 bytes.
+        let count = SignalPart.signalIDByteCountMax / 1_000 + 1
+        bench.start()
+        for number in 0..<count {
+            if number == count / 2 { bench.complete(bench.take(), .continued) }
+            guard signal(number) == .done else { return XCTFail("signal \(number) is refused") }
+        }
+        let eventCount = bench.run.history.count
+        XCTAssertEqual(
+            signal(count),
+            .refused(.exhausted("the workflow has got too many signals in the last minute: try again later")))
+        XCTAssertEqual(signal(0), .done)
+        XCTAssertEqual(bench.run.history.count, eventCount)
+        bench.pass(60_001)
+        XCTAssertEqual(signal(count), .done)
+    }
 }

@@ -33,6 +33,17 @@ final class EntryBudgetTests: XCTestCase {
         }
     }
 
+    func test_manySignalsAreDeliveredInSeveralEntries() {
+        for id in ["other", "w"] { bench.start(id) }
+        let count = Deliveries.deliveryCountMax
+        let signals = Array(repeating: Temporal.Command(attributes: .signal(to: "other")), count: count + 3)
+        bench.apply(.completeWorkflowTask(token: bench.take(), request: .init(commands: signals)))
+        for expected in [count, count + 3] {
+            XCTAssertEqual(bench.events("other").count { $0 == "workflowExecutionSignaled" }, expected)
+            bench.pass(0)
+        }
+    }
+
     func test_aResetTakesOverLargeChildrenInSeveralEntries() {
         startLargeChildren()
         bench.resetRun(to: bench.run.history.count)

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralRuntime
@@ -8,6 +9,8 @@ import RaftoralTransport
 import XCTest
 
 @testable import RaftoralFeatures
+@_spi(Simulation) import RaftoralNode
+@testable import RaftoralRouter
 @testable import RaftoralSimulator
 
 /// Schedules, batch jobs and repairs whose workflows are in several groups.
@@ -290,6 +293,27 @@ final class SpreadJobsTests: ClusterOfShards {
             let preview = try call(PlanBatchRepairRequest(namespace: namespace, query: "WorkflowId = '\(child)'"))
             XCTAssertEqual(preview.plans.map(\.needsRepeats), [isAdopted])
             XCTAssertEqual(preview.plans.map(\.obstacle.isEmpty), [!isAdopted])
+        }
+    }
+
+    func test_aRepairThatKeepsFindingNewRelativesGivesUp() throws {
+        let (other, name) = (try id("c", ownedBy: spread()[1]), namespace)
+        let workflows = try XCTUnwrap(machines[0].node).workflows
+        for excess in [0, 1] {
+            var code: GRPCCode?
+            let call = LocalCall<ResetRelativeResponse> { if case .failure(let status) = $0 { code = status.code } }
+            machines[0].loop.deliver {
+                RepairSession(workflows: workflows, namespace: name, call: call).inquire { planner, _ in
+                    for round in 0..<RepairSession.inquiryRoundCountMax + excess {
+                        let question = ExamineRelativeRequest(namespace: name, workflowID: other, run: "\(round)")
+                        guard planner.relatives.answer(to: question) != nil else { break }
+                    }
+                } completion: {
+                    code = .ok
+                }
+            }
+            waitUntil("the plan has ended") { code != nil }
+            XCTAssertEqual(code, excess == 0 ? .ok : .unavailable)
         }
     }
 }

@@ -18,7 +18,7 @@ struct RepairSession {
     }
 
     /// How often one repair asks other shards about further children and parents.
-    private static let inquiryRoundCountMax = 16
+    static let inquiryRoundCountMax = 16
 
     let workflows: Workflows
     let namespace: String

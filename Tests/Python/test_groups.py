@@ -97,6 +97,17 @@ def test_the_nodes_of_an_aborted_split_serve_in_the_next(processes):
     assert code == 1 and "committed" in err, err
 
 
+def test_the_list_shows_that_a_halving_waits_for_a_batch_job(processes):
+    groups = Groups(processes)
+    spares = groups.spares(1)
+    groups.command("batch", "start", "cancel", "--id", "a", "--id", "b", "--rate", 0.0001, "--job", "slow", "--reason", "test", "--yes")
+    groups.change("group", "split", 1, "--halve", "default", "--nodes", node_ids(spares), "--no-wait")
+    wait_for("the list shows the wait", lambda: "until the batch jobs of 'default' end" in groups.command("group", "list"))
+    groups.command("batch", "stop", "slow", "--reason", "test")
+    groups.settle()
+    assert "batch jobs" not in groups.command("group", "list")
+
+
 @BOTH_KINDS
 def test_runs_in_all_states_continue_after_two_splits_and_a_restart(processes, flag):
     groups = Groups(processes)

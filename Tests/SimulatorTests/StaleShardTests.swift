@@ -36,6 +36,41 @@ final class StaleShardTests: ClusterOfShards {
                 nextPageToken: HistoryPosition(run: 201, nextEventID: 3).encoded()))
     }
 
+    func testANodeThatAppliesAHalvingWithItsOwnUpdateLeavesTheWaitToTheOtherShard() throws {
+        try register(namespace)
+        let id = id("order", in: HashRange.parts(2)[1])
+        try start(id)
+        let plan = try planHalving()
+        let stale = try XCTUnwrap(machines.prefix(3).last { !isLeader($0) })
+        for host in ["n1", "n2", "n3", "n4"] { network.block(host, stale.address.host) }
+        let caller = TestCaller(of: stale, network)
+        defer { caller.end() }
+        let request = Temporal.UpdateWorkflowExecutionRequest(
+            namespace: namespace, workflowExecution: .init(workflowID: id),
+            waitPolicy: .init(lifecycleStage: .accepted),
+            request: .init(meta: .init(updateID: "u"), input: Temporal.Input(name: "pay").encoded()))
+        var answer: Result<[UInt8], GRPCStatus>?
+        caller.ask(type(of: request).methodPath, request.encoded()) { answer = $0 }
+        waitUntilServing(plan)
+        network.healAll()
+        let task = try pollTask()
+        XCTAssertEqual(task.messages.map(\.protocolInstanceID), ["u"])
+        var completion = task.completion([])
+        let acceptance = Temporal.Acceptance(acceptedRequestMessageID: "u/request").encoded()
+        completion.namespace = namespace
+        completion.messages = [
+            .init(
+                id: "a", protocolInstanceID: "u",
+                body: .init(typeUrl: "type.googleapis.com/temporal.api.update.v1.Acceptance", value: acceptance))
+        ]
+        try call(completion)
+        waitUntil("the call has its answer") { answer != nil }
+        XCTAssertEqual(
+            try answer.map { try Temporal.UpdateWorkflowExecutionResponse(stored: $0.get()).stage }, .admitted)
+        // An SDK asks again after that answer.
+        XCTAssertEqual(try call(request, at: stale).stage, .accepted)
+    }
+
     func testARoutedResendContinuesInTheShardThatWasSplitOffWhileItWaited() throws {
         try register(namespace)
         try addSpares(1)

@@ -842,8 +842,8 @@ extension ExecutionCommand {
     @inlinable package static func registerNamespace(record: NamespaceRecord, groupID: GroupID = 0, highestKnown: UInt32 = 0, shardGroupIDs: [GroupID] = []) -> Self {
         .registerNamespace(.init(record: record, groupID: groupID, highestKnown: highestKnown, shardGroupIDs: shardGroupIDs))
     }
-    @inlinable package static func updateNamespace(description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, deprecates: Bool = false, coldStorage: ColdStorage? = nil) -> Self {
-        .updateNamespace(.init(description: description, ownerEmail: ownerEmail, data: data, retentionMilliseconds: retentionMilliseconds, deprecates: deprecates, coldStorage: coldStorage))
+    @inlinable package static func updateNamespace(description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, deprecates: Bool = false, coldStorage: ColdStorage? = nil, id: String = "") -> Self {
+        .updateNamespace(.init(description: description, ownerEmail: ownerEmail, data: data, retentionMilliseconds: retentionMilliseconds, deprecates: deprecates, coldStorage: coldStorage, id: id))
     }
     @inlinable package static func deleteNamespace(id: String = "") -> Self {
         .deleteNamespace(.init(id: id))

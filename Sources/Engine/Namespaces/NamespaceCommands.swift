@@ -15,6 +15,9 @@ extension ExecutionCommand.UpdateNamespace: RulesLevelCommand, RunlessCommand {
     var freesSpace: Bool { true }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        if change.rules.checksUpdatedNamespace, !id.isEmpty, id != engine.scope.record.id {
+            throw .namespaceNotFound(engine.scope.name)
+        }
         try engine.namespaces.update(engine.scope, self, at: change.now)
         engine.didChangeSettings(of: engine.scope, change)
         return .done

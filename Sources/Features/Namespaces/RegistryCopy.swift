@@ -32,7 +32,8 @@ struct RegistryCopy {
             let deliver = { LastCallbacks.deliver(of: doomed, workflows, for: call) { call.respond(report(.done)) } }
             guard !doomed.isDeprecated else { return deliver() }
             // No run with a callback may begin while the shard waits for the others.
-            workflows.group.propose(ExecutionCommand.updateNamespace(deprecates: true), in: doomed.name) {
+            workflows.group.propose(ExecutionCommand.updateNamespace(deprecates: true, id: doomed.id), in: doomed.name)
+            {
                 // A full disk may refuse this entry, but then it refuses starts, too.
                 if workflows.group.diskProblem != nil || call.succeeded($0) != nil { deliver() }
             }

@@ -52,16 +52,17 @@ final class LastCallbacks {
             [namespace] database throws(StorageError) in
             try Self.deletions(in: namespace, after: first, database)
         } completion: { [self] (last, deletions) in
-            guard let last, workflows.engine.namespaces[number: namespace] != nil else { return awaitDeliveries() }
+            guard let last, let record = workflows.engine.namespaces[number: namespace]?.record else {
+                return awaitDeliveries()
+            }
             guard !deletions.isEmpty else { return endRuns(after: last) }
             // Further starts could keep the pass from ending.
-            let isDeprecated = workflows.engine.namespaces[number: namespace]?.record.isDeprecated == true
-            let commands = (isDeprecated ? [] : [ExecutionCommand.updateNamespace(deprecates: true)]) + deletions
+            let commands = (record.isDeprecated ? [] : [.updateNamespace(deprecates: true, id: record.id)]) + deletions
             var (openCount, failure): (Int, CommandError?) = (commands.count, nil)
             for (place, command) in commands.enumerated() {
                 workflows.group.propose(command, in: name) { [self] result in
                     // A full disk takes only the deletions.
-                    if case .failure(let error) = result, isDeprecated || place > 0 { failure = error }
+                    if case .failure(let error) = result, record.isDeprecated || place > 0 { failure = error }
                     openCount -= 1
                     guard openCount == 0 else { return }
                     if let failure { call.fail(failure) } else { endRuns(after: last) }

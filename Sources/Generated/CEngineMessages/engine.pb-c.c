@@ -9695,7 +9695,7 @@ const ProtobufCMessageDescriptor raftoral__engine__update_namespace__data_entry_
   (ProtobufCMessageInit) raftoral__engine__update_namespace__data_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__update_namespace__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__update_namespace__field_descriptors[7] =
 {
   {
     "description",
@@ -9769,20 +9769,34 @@ static const ProtobufCFieldDescriptor raftoral__engine__update_namespace__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "id",
+    340,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__UpdateNamespace, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__update_namespace__field_indices_by_name[] = {
   5,   /* field[5] = cold_storage */
   2,   /* field[2] = data */
   4,   /* field[4] = deprecates */
   0,   /* field[0] = description */
+  6,   /* field[6] = id */
   1,   /* field[1] = owner_email */
   3,   /* field[3] = retention_milliseconds */
 };
-static const ProtobufCIntRange raftoral__engine__update_namespace__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__update_namespace__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 200, 5 },
-  { 0, 6 }
+  { 340, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__update_namespace__descriptor =
 {
@@ -9792,10 +9806,10 @@ const ProtobufCMessageDescriptor raftoral__engine__update_namespace__descriptor 
   "Raftoral__Engine__UpdateNamespace",
   "raftoral.engine",
   sizeof(Raftoral__Engine__UpdateNamespace),
-  6,
+  7,
   raftoral__engine__update_namespace__field_descriptors,
   raftoral__engine__update_namespace__field_indices_by_name,
-  2,  raftoral__engine__update_namespace__number_ranges,
+  3,  raftoral__engine__update_namespace__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__update_namespace__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

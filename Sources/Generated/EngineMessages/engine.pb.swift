@@ -2641,14 +2641,17 @@ extension ExecutionCommand {
         public var deprecates: Bool
         /// From protocol level 8 on; only its first 4 fields count.
         public var coldStorage: Optional<ColdStorage>
+        /// From protocol level 8 on; not empty: a namespace that has taken its name since stays as it is.
+        public var id: String
 
-        public init(description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, deprecates: Bool = false, coldStorage: ColdStorage? = nil) {
+        public init(description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, deprecates: Bool = false, coldStorage: ColdStorage? = nil, id: String = "") {
             self.description = description
             self.ownerEmail = ownerEmail
             self.data = data
             self.retentionMilliseconds = retentionMilliseconds
             self.deprecates = deprecates
             self.coldStorage = coldStorage
+            self.id = id
         }
     }
 }
@@ -2664,11 +2667,13 @@ extension ExecutionCommand.UpdateNamespace: ProtobufMapped {
             data: try FieldReader.map(raw.pointee.n_data, raw.pointee.data) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.UpdateNamespace.data"), try FieldReader.text(entry.pointee.value, "raftoral.engine.UpdateNamespace.data")) },
             retentionMilliseconds: raw.pointee.retention_milliseconds,
             deprecates: raw.pointee.deprecates != 0,
-            coldStorage: try FieldReader.message(raw.pointee.cold_storage))
+            coldStorage: try FieldReader.message(raw.pointee.cold_storage),
+            id: try FieldReader.text(raw.pointee.id, "raftoral.engine.UpdateNamespace.id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.id.isEmpty { writer.text(340, self.id) }
         if let value = self.coldStorage { do { let mark = writer.count; value.write(to: &writer); writer.header(200, since: mark) } }
         if self.deprecates { writer.varint(5, self.deprecates ? 1 : 0) }
         if self.retentionMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.retentionMilliseconds)) }

@@ -1726,10 +1726,14 @@ struct  Raftoral__Engine__UpdateNamespace
    * from protocol level 8 on; only its first 4 fields count
    */
   Raftoral__Engine__ColdStorage *cold_storage;
+  /*
+   * from protocol level 8 on; not empty: a namespace that has taken its name since stays as it is
+   */
+  char *id;
 };
 #define RAFTORAL__ENGINE__UPDATE_NAMESPACE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__update_namespace__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, NULL, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__Engine__LimitNamespace__LimitsEntry

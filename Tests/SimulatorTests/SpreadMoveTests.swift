@@ -77,6 +77,20 @@ final class SpreadMoveTests: ClusterOfShards {
         XCTAssertEqual(try history(of: receiver).count(of: .workflowExecutionSignaled), 1, line: line)
     }
 
+    func test_aDelayedUndoLeavesTheHoldsOfTheNextMove() throws {
+        let ids = try spread().map { try id("w", ownedBy: $0) }
+        for id in ids { try start(id) }
+        for id in ids { try hold(id) }
+        let held = try export(.held).map {
+            HeldRun(workflowID: $0.workflowID, runID: $0.runID, heldMilliseconds: $0.heldMilliseconds)
+        }
+        let undo = ResolveHeldRunsRequest(namespace: namespace, runs: held)
+        XCTAssertEqual(try call(undo).results.map(\.outcome), [.resolved, .resolved])
+        for id in ids { try hold(id) }
+        XCTAssertEqual(try call(undo).results.map(\.outcome), [.refused, .refused])
+        XCTAssertEqual(try export(.held).map(\.workflowID), ids)
+    }
+
     func test_aSignalToAHeldRunMovesWithItsSender() throws {
         let groups = try spread()
         let (sender, receiver) = try (id("a", ownedBy: groups[0]), id("b", ownedBy: groups[1]))

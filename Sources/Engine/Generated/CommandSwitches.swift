@@ -986,8 +986,8 @@ extension ExecutionCommand {
     @inlinable package static func holdRun(execution: Temporal.WorkflowExecution, holder: String = "", isForced: Bool = false, blockedMessages: [Int64] = []) -> Self {
         .holdRun(.init(execution: execution, holder: holder, isForced: isForced, blockedMessages: blockedMessages))
     }
-    @inlinable package static func releaseRun(execution: Temporal.WorkflowExecution, importID: String = "") -> Self {
-        .releaseRun(.init(execution: execution, importID: importID))
+    @inlinable package static func releaseRun(execution: Temporal.WorkflowExecution, importID: String = "", heldMilliseconds: Int64 = 0) -> Self {
+        .releaseRun(.init(execution: execution, importID: importID, heldMilliseconds: heldMilliseconds))
     }
     @inlinable package static func discardRun(execution: Temporal.WorkflowExecution, importID: String = "") -> Self {
         .discardRun(.init(execution: execution, importID: importID))

@@ -98,6 +98,9 @@ extension ExecutionCommand.ReleaseRun: TransferCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.find(execution)
         guard let hold = run.hold.current else { return .done }
+        guard heldMilliseconds == 0 || heldMilliseconds == hold.heldMilliseconds else {
+            throw run.refusal("is held by a later move: finish or undo that one")
+        }
         try engine.imports.requireAuthority(of: importID, over: run, in: .releasing)
         guard importID.isEmpty ? hold.stage != .saved && hold.stage != .undone : hold.stage == .fenced else {
             throw run.refusal("may still run on its source: import it again, or delete it here")

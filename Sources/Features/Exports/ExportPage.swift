@@ -145,7 +145,9 @@ final class ExportPage {
         }
         var result = TransferredRun(workflowID: run.request.workflowID, runID: run.state.runID)
         if run.isRunning { result.stage = isOwn ? .exported : run.isHeld ? .failed : .copied }
-        if scope != .held {
+        if scope == .held {
+            result.heldMilliseconds = run.state.hold?.heldMilliseconds ?? 0
+        } else {
             var description = run.description
             // `DescribeWorkflowExecution` leaves out large details, which the next attempts need.
             if run.isRunning { description.pendingActivities = run.activities.open.map(\.info) }

@@ -47,7 +47,9 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
         }
         router.serve { (call, request: ResolveHeldRunsRequest) in
             intake.change(request.runs, to: .resolved, in: request.namespaceName, for: call) {
-                request.deletes ? .discardRun(execution: $0.execution) : .releaseRun(execution: $0.execution)
+                request.deletes
+                    ? .discardRun(execution: $0.execution)
+                    : .releaseRun(execution: $0.execution, heldMilliseconds: $0.heldMilliseconds)
             }
         }
         router.divide(\MarkRunsRequest.runs, by: \.workflowID)

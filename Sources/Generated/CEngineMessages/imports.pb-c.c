@@ -1364,7 +1364,7 @@ const ProtobufCMessageDescriptor raftoral__engine__hold_run__descriptor =
   (ProtobufCMessageInit) raftoral__engine__hold_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__release_run__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__engine__release_run__field_descriptors[3] =
 {
   {
     "execution",
@@ -1390,15 +1390,28 @@ static const ProtobufCFieldDescriptor raftoral__engine__release_run__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "held_milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ReleaseRun, held_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__release_run__field_indices_by_name[] = {
   0,   /* field[0] = execution */
+  2,   /* field[2] = held_milliseconds */
   1,   /* field[1] = import_id */
 };
 static const ProtobufCIntRange raftoral__engine__release_run__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__release_run__descriptor =
 {
@@ -1408,7 +1421,7 @@ const ProtobufCMessageDescriptor raftoral__engine__release_run__descriptor =
   "Raftoral__Engine__ReleaseRun",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ReleaseRun),
-  2,
+  3,
   raftoral__engine__release_run__field_descriptors,
   raftoral__engine__release_run__field_indices_by_name,
   1,  raftoral__engine__release_run__number_ranges,

@@ -997,7 +997,7 @@ void   raftoral__import_setting_response__free_unpacked
   assert(message->base.descriptor == &raftoral__import_setting_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__transferred_run__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__transferred_run__field_descriptors[9] =
 {
   {
     "workflow_id",
@@ -1095,10 +1095,23 @@ static const ProtobufCFieldDescriptor raftoral__transferred_run__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "held_milliseconds",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TransferredRun, held_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__transferred_run__field_indices_by_name[] = {
   4,   /* field[4] = buffered_events */
   3,   /* field[3] = description */
+  8,   /* field[8] = held_milliseconds */
   2,   /* field[2] = history */
   6,   /* field[6] = parent_is_fenced */
   1,   /* field[1] = run_id */
@@ -1109,7 +1122,7 @@ static const unsigned raftoral__transferred_run__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__transferred_run__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor =
 {
@@ -1119,7 +1132,7 @@ const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor =
   "Raftoral__TransferredRun",
   "raftoral",
   sizeof(Raftoral__TransferredRun),
-  8,
+  9,
   raftoral__transferred_run__field_descriptors,
   raftoral__transferred_run__field_indices_by_name,
   1,  raftoral__transferred_run__number_ranges,
@@ -1992,7 +2005,7 @@ const ProtobufCMessageDescriptor raftoral__import_result__descriptor =
   (ProtobufCMessageInit) raftoral__import_result__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__held_run__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__held_run__field_descriptors[8] =
 {
   {
     "workflow_id",
@@ -2078,9 +2091,22 @@ static const ProtobufCFieldDescriptor raftoral__held_run__field_descriptors[7] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "held_milliseconds",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__HeldRun, held_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__held_run__field_indices_by_name[] = {
   6,   /* field[6] = event_count */
+  7,   /* field[7] = held_milliseconds */
   5,   /* field[5] = parent_run_id */
   4,   /* field[4] = parent_workflow_id */
   3,   /* field[3] = problem */
@@ -2091,7 +2117,7 @@ static const unsigned raftoral__held_run__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__held_run__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__held_run__descriptor =
 {
@@ -2101,7 +2127,7 @@ const ProtobufCMessageDescriptor raftoral__held_run__descriptor =
   "Raftoral__HeldRun",
   "raftoral",
   sizeof(Raftoral__HeldRun),
-  7,
+  8,
   raftoral__held_run__field_descriptors,
   raftoral__held_run__field_indices_by_name,
   1,  raftoral__held_run__number_ranges,

@@ -629,10 +629,13 @@ extension ExecutionCommand {
         public var execution: Temporal.WorkflowExecution
         /// Empty: an operator has decided.
         public var importID: String
+        /// Not 0: when the hold began. A delayed release must not end the hold of the next move.
+        public var heldMilliseconds: Int64
 
-        public init(execution: Temporal.WorkflowExecution, importID: String = "") {
+        public init(execution: Temporal.WorkflowExecution, importID: String = "", heldMilliseconds: Int64 = 0) {
             self.execution = execution
             self.importID = importID
+            self.heldMilliseconds = heldMilliseconds
         }
     }
 }
@@ -644,11 +647,13 @@ extension ExecutionCommand.ReleaseRun: ProtobufMapped {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             execution: try FieldReader.messageOrBlank(raw.pointee.execution),
-            importID: try FieldReader.text(raw.pointee.import_id, "raftoral.engine.ReleaseRun.import_id"))
+            importID: try FieldReader.text(raw.pointee.import_id, "raftoral.engine.ReleaseRun.import_id"),
+            heldMilliseconds: raw.pointee.held_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.heldMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.heldMilliseconds)) }
         if !self.importID.isEmpty { writer.text(2, self.importID) }
         do { let mark = writer.count; self.execution.write(to: &writer); writer.header(1, since: mark) }
     }

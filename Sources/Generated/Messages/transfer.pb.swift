@@ -154,8 +154,10 @@ public struct TransferredRun: WireMessage {
     public var parentIsFenced: Bool
     /// Tells relatives in other namespaces, for which the run is refused; empty: there are none.
     public var sourceNamespace: String
+    /// In an export of the scope HELD: when the hold began.
+    public var heldMilliseconds: Int64
 
-    public init(workflowID: String = "", runID: String = "", history: [UInt8] = [], description: [UInt8] = [], bufferedEvents: [UInt8] = [], stage: HoldStage = .unspecified, parentIsFenced: Bool = false, sourceNamespace: String = "") {
+    public init(workflowID: String = "", runID: String = "", history: [UInt8] = [], description: [UInt8] = [], bufferedEvents: [UInt8] = [], stage: HoldStage = .unspecified, parentIsFenced: Bool = false, sourceNamespace: String = "", heldMilliseconds: Int64 = 0) {
         self.workflowID = workflowID
         self.runID = runID
         self.history = history
@@ -164,6 +166,7 @@ public struct TransferredRun: WireMessage {
         self.stage = stage
         self.parentIsFenced = parentIsFenced
         self.sourceNamespace = sourceNamespace
+        self.heldMilliseconds = heldMilliseconds
     }
 }
 
@@ -189,11 +192,13 @@ extension TransferredRun: ProtobufMessage {
             bufferedEvents: FieldReader.bytes(raw.pointee.buffered_events),
             stage: HoldStage(rawValue: Int32(truncatingIfNeeded: raw.pointee.stage.rawValue)),
             parentIsFenced: raw.pointee.parent_is_fenced != 0,
-            sourceNamespace: try FieldReader.text(raw.pointee.source_namespace, "raftoral.TransferredRun.source_namespace"))
+            sourceNamespace: try FieldReader.text(raw.pointee.source_namespace, "raftoral.TransferredRun.source_namespace"),
+            heldMilliseconds: raw.pointee.held_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.heldMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.heldMilliseconds)) }
         if !self.sourceNamespace.isEmpty { writer.text(8, self.sourceNamespace) }
         if self.parentIsFenced { writer.varint(7, self.parentIsFenced ? 1 : 0) }
         if self.stage.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.stage.rawValue)) }
@@ -723,8 +728,10 @@ public struct HeldRun: WireMessage {
     public var parentWorkflowID: String
     public var parentRunID: String
     public var eventCount: Int64
+    /// Of a TransferredRun. Unless it is 0, a release ends only that hold.
+    public var heldMilliseconds: Int64
 
-    public init(workflowID: String = "", runID: String = "", stage: HoldStage = .unspecified, problem: String = "", parentWorkflowID: String = "", parentRunID: String = "", eventCount: Int64 = 0) {
+    public init(workflowID: String = "", runID: String = "", stage: HoldStage = .unspecified, problem: String = "", parentWorkflowID: String = "", parentRunID: String = "", eventCount: Int64 = 0, heldMilliseconds: Int64 = 0) {
         self.workflowID = workflowID
         self.runID = runID
         self.stage = stage
@@ -732,6 +739,7 @@ public struct HeldRun: WireMessage {
         self.parentWorkflowID = parentWorkflowID
         self.parentRunID = parentRunID
         self.eventCount = eventCount
+        self.heldMilliseconds = heldMilliseconds
     }
 }
 
@@ -756,11 +764,13 @@ extension HeldRun: ProtobufMessage {
             problem: try FieldReader.text(raw.pointee.problem, "raftoral.HeldRun.problem"),
             parentWorkflowID: try FieldReader.text(raw.pointee.parent_workflow_id, "raftoral.HeldRun.parent_workflow_id"),
             parentRunID: try FieldReader.text(raw.pointee.parent_run_id, "raftoral.HeldRun.parent_run_id"),
-            eventCount: raw.pointee.event_count)
+            eventCount: raw.pointee.event_count,
+            heldMilliseconds: raw.pointee.held_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.heldMilliseconds != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.heldMilliseconds)) }
         if self.eventCount != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.eventCount)) }
         if !self.parentRunID.isEmpty { writer.text(6, self.parentRunID) }
         if !self.parentWorkflowID.isEmpty { writer.text(5, self.parentWorkflowID) }
@@ -813,7 +823,7 @@ extension MarkRunsRequest: ProtobufMessage {
 
 public struct ResolveHeldRunsRequest: WireMessage {
     public var namespace: String
-    /// Only their ids count.
+    /// Only their ids and `held_milliseconds` count.
     public var runs: [HeldRun]
     /// False: releases them.
     public var deletes: Bool

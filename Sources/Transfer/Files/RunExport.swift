@@ -196,7 +196,9 @@ package final class RunExport {
     }
 
     private func resolve(_ runs: [TransferredRun], deletes: Bool) async throws {
-        let held = runs.map { HeldRun(workflowID: $0.workflowID, runID: $0.runID) }
+        let held = runs.map {
+            HeldRun(workflowID: $0.workflowID, runID: $0.runID, heldMilliseconds: $0.heldMilliseconds)
+        }
         for (run, result) in zip(runs, try await cluster.resolve(held, deletes: deletes)) {
             if result.outcome == .refused {
                 fail(run.workflowID, run.runID, result.problem)

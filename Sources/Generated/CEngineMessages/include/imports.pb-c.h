@@ -256,10 +256,14 @@ struct  Raftoral__Engine__ReleaseRun
    * empty: an operator has decided
    */
   char *import_id;
+  /*
+   * not 0: when the hold began. A delayed release must not end the hold of the next move
+   */
+  int64_t held_milliseconds;
 };
 #define RAFTORAL__ENGINE__RELEASE_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__release_run__descriptor) \
-    , NULL, (char *)protobuf_c_empty_string }
+    , NULL, (char *)protobuf_c_empty_string, 0 }
 
 
 /*

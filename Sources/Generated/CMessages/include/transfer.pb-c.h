@@ -149,10 +149,14 @@ struct  Raftoral__TransferredRun
    * tells relatives in other namespaces, for which the run is refused; empty: there are none
    */
   char *source_namespace;
+  /*
+   * in an export of the scope HELD: when the hold began
+   */
+  int64_t held_milliseconds;
 };
 #define RAFTORAL__TRANSFERRED_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__transferred_run__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, RAFTORAL__HOLD_STAGE__HOLD_STAGE_UNSPECIFIED, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, RAFTORAL__HOLD_STAGE__HOLD_STAGE_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__ImportRecord
@@ -372,10 +376,14 @@ struct  Raftoral__HeldRun
   char *parent_workflow_id;
   char *parent_run_id;
   int64_t event_count;
+  /*
+   * of a TransferredRun. Unless it is 0, a release ends only that hold
+   */
+  int64_t held_milliseconds;
 };
 #define RAFTORAL__HELD_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__held_run__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__HOLD_STAGE__HOLD_STAGE_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__HOLD_STAGE__HOLD_STAGE_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Raftoral__MarkRunsRequest
@@ -396,7 +404,7 @@ struct  Raftoral__ResolveHeldRunsRequest
   ProtobufCMessage base;
   char *namespace_;
   /*
-   * only their ids count
+   * only their ids and `held_milliseconds` count
    */
   size_t n_runs;
   Raftoral__HeldRun **runs;

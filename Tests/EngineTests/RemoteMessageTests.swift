@@ -170,11 +170,12 @@ final class RemoteMessageTests: XCTestCase {
     // MARK: - Successors
 
     /// Carries only the messages of the newest run of `w`.
-    private func settleNewest() throws {
+    private func settleNewest(or other: Execution? = nil) throws {
+        let run = other ?? here.run
         for _ in 0..<8 {
-            guard let remote = here.run.outbox.sendable.first else { return }
+            guard let remote = run.outbox.sendable.first else { return }
             let answer = try XCTUnwrap(receive(remote, in: there))
-            here.apply(.answerMessages(run: here.run.id.index, answers: [answer]))
+            here.apply(.answerMessages(run: run.id.index, answers: [answer]))
         }
     }
 
@@ -248,6 +249,65 @@ final class RemoteMessageTests: XCTestCase {
         settle()
         XCTAssertEqual(events("signal", of: far).count, 1)
         XCTAssertEqual(events("external"), ["externalWorkflowExecutionSignaled"])
+    }
+
+    /// Before the second reset, the answer to the child's start has reached the runs with these numbers.
+    private func assertChildSurvivesTwoResets(answered: [Int], isStartRecorded: Bool = false) throws {
+        here.complete(here.take(), .startChild(far))
+        if isStartRecorded { settle() }
+        let (point, base) = (addResetPoint(), here.run)
+        reset(to: point)
+        let runs = [base, here.run]
+        for number in answered { try settleNewest(or: runs[number]) }
+        reset(to: point, of: base.state.runID, as: "second")
+        try settleNewest(or: runs[1])
+        settle()
+        XCTAssertTrue(there.run(far).isRunning)
+        there.complete(there.take(far), .done)
+        settle()
+        XCTAssertEqual(events("child"), wholeChild)
+    }
+
+    func test_aSecondResetSparesARecordedChild() throws {
+        try assertChildSurvivesTwoResets(answered: [1], isStartRecorded: true)
+    }
+    func test_aSecondResetSparesAChildThatNoRunKnows() throws { try assertChildSurvivesTwoResets(answered: []) }
+    func test_aSecondResetSparesAChildThatTheBaseKnows() throws { try assertChildSurvivesTwoResets(answered: [0]) }
+    func test_aSecondResetSparesAChildThatTheFirstKnows() throws { try assertChildSurvivesTwoResets(answered: [1]) }
+    func test_aSecondResetSparesAChildThatBothKnow() throws { try assertChildSurvivesTwoResets(answered: [0, 1]) }
+
+    func test_aResetEndsTheChildOfASuccessorThatHasTheSameID() {
+        here.complete(here.take(), .startChild(far))
+        let (point, base) = (addResetPoint(), here.run.state.runID)
+        here.signal("go")
+        here.complete(here.take(), .continued)
+        here.pass(1_000)
+        here.complete(here.take(), .startChild(far))
+        settle()
+        XCTAssertTrue(there.run(far).isRunning)
+        reset(to: point, of: base)
+        settle()
+        XCTAssertFalse(there.run(far).isRunning)
+    }
+
+    func test_aChildInFlightFromAfterTheResetPointKeepsRunning() {
+        here.complete(here.take(), .startChild(far))
+        reset(to: 4)
+        settle()
+        XCTAssertTrue(there.run(far).isRunning)
+    }
+
+    func test_theResetOfASuccessorDoesNotOvertakeItsPredecessor() throws {
+        here.complete(here.take(), .startChild(far))
+        settle()
+        here.complete(here.take(), .continued)
+        here.pass(1_000)
+        here.complete(here.take(), .startChild(far))
+        reset(to: addResetPoint())
+        try settleNewest()
+        settle()
+        XCTAssertEqual(events("child"), ["childWorkflowExecutionStarted"])
+        XCTAssertTrue(there.run(far).isRunning)
     }
 
     func test_aResetGetsTheFailureOfAStartInFlight() {

@@ -17,8 +17,14 @@ package struct ChildPart: RunPart {
     func remove(initiatedBy eventID: Int64) -> PendingChild? {
         childIndex(ofEvent: eventID).map { run.state.children.remove(at: $0) }
     }
-    func abandonAll() { for index in open.indices { run.state.children[index].parentClosePolicy = .abandon } }
     func setAsksForSlot(_ asks: Bool, at index: Int) { run.state.children[index].asksForSlot = asks }
+
+    /// The end of the run spares these children, also those whose starts are in flight.
+    func abandon(_ spared: [PendingChild]) {
+        let eventIDs = Set(spared.map(\.initiatedEventID))
+        for index in eventIDs.compactMap(childIndex) { run.state.children[index].parentClosePolicy = .abandon }
+        run.outbox.abandonRemoteStarts(eventIDs)
+    }
 
     func didRecord(_ start: Temporal.ChildWorkflowExecutionStartedEventAttributes, eventID: Int64) {
         guard let index = childIndex(ofEvent: start.initiatedEventID) else { return }
@@ -210,5 +216,12 @@ extension Temporal.StartChildWorkflowExecutionCommandAttributes {
             workflowTaskTimeout: workflowTaskTimeout, workflowIDReusePolicy: workflowIDReusePolicy,
             retryPolicy: retryPolicy, cronSchedule: cronSchedule, memo: memo, searchAttributes: searchAttributes,
             header: header, priority: priority, versioningOverride: versioningOverride)
+    }
+}
+
+extension ExecutionState {
+    /// By the events that have initiated the open children.
+    var childWorkflowIDs: [Int64: String] {
+        Dictionary(children.map { ($0.initiatedEventID, $0.execution.workflowID) }) { $1 }
     }
 }

@@ -75,7 +75,7 @@ extension OutboxPart {
     var lateAnswers: [EventAttributes] { run.isRunning ? [] : run.state.bufferedEvents.compactMap(\.attributes) }
 
     /// The remote messages from before the reset point keep their keys and their sender, because a copy may be in flight. So do
-    /// the adoptions between them, without which a child would not know the sender as its parent.
+    /// the adoptions between them, without which a child would not know the sender as its parent, and the echoes before them.
     func passRemote(toReset next: inout ExecutionState) {
         guard !remote.isEmpty else { return }
         let open = Set(next.outbox.map(\.initiatedEventID))
@@ -84,7 +84,7 @@ extension OutboxPart {
             if case .adoption(let adoption)? = remote.message.content {
                 return policies[adoption.child.initiatedEventID] != nil
             }
-            return open.contains(remote.message.initiatedEventID) && !remote.onlyFindsChild
+            return isEcho(remote) || open.contains(remote.message.initiatedEventID) && !remote.onlyFindsChild
         }
         next.remoteOutbox = remote.filter(isInherited).map { inherited in
             guard case .startChild(var child)? = inherited.message.content else { return inherited }
@@ -96,7 +96,11 @@ extension OutboxPart {
         let inherited = Set(next.remoteOutbox.map(\.message.initiatedEventID))
         next.outbox.removeAll { inherited.contains($0.initiatedEventID) }
         // This run collects the same answers, so that a second reset of it repeats nothing. The children are no longer its own.
-        for place in remote.indices where isInherited(remote[place]) {
+        abandonRemoteStarts(inherited.subtracting([0]))
+    }
+
+    func abandonRemoteStarts(_ eventIDs: Set<Int64>) {
+        for place in remote.indices where eventIDs.contains(remote[place].message.initiatedEventID) {
             guard case .startChild(var child)? = remote[place].message.content else { continue }
             child.parentClosePolicy = .abandon
             run.state.remoteOutbox[place].message.content = .startChild(child)

@@ -16,6 +16,21 @@ struct ResetChildren {
     fileprivate var lastRuns: [String: LastRun] = [:]
     /// The workflow id of a child whose result is unknown. A guess could make its parent do the work again.
     fileprivate(set) var lost: String?
+
+    /// The children that the run of an earlier reset has from the same base, and that the new run takes over only after its entry.
+    func adoptedLater(from earlier: Execution, by restored: ExecutionState) -> [PendingChild] {
+        let workflowIDs = restored.childWorkflowIDs
+        let inFlight = Set(restored.remoteMessages.map(\.message.initiatedEventID))
+        let inherited = Set(
+            earlier.outbox.remote.filter { $0.sender.run != earlier.id.index }.map(\.message.initiatedEventID))
+        return earlier.children.open.filter { child in
+            if case .unread? = lastRuns[child.execution.runID] { return true }
+            // One of the two runs does not know the child's run id yet.
+            return earlier.state.firstRunID == restored.firstRunID
+                && workflowIDs[child.initiatedEventID]?.isExactly(child.execution.workflowID) == true
+                && (child.execution.runID.isEmpty ? inherited : inFlight).contains(child.initiatedEventID)
+        }
+    }
 }
 
 // The run of a reset takes over the children from before the reset point.

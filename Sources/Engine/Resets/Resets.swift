@@ -64,7 +64,11 @@ struct Resets {
         // First, because it puts the signals into the history that have waited for the end of a workflow task.
         if let newest, newest.isRunning {
             newest.slot.passLoan(toReset: restored)
-            engine.update(newest, &change) { $0.reset.terminate(forResetOf: base, request.reason, &$1) }
+            engine.update(newest, &change) { newest, change in
+                newest.children.abandon(
+                    newest === base ? base.children.open : children.adoptedLater(from: newest, by: restored))
+                newest.reset.terminate(forResetOf: base, request.reason, &change)
+            }
         }
         let run = engine.insert(restored, change)
         run.history = base.history.prefix(through: finishID - 1)
@@ -273,9 +277,8 @@ package struct ResetPart: RunPart {
         if change.rules.recordsDetails { run.state.resetRunID = restored.runID }
     }
 
-    /// When the new run replaces this one, its parent continues to wait. Only the run that is reset spares its children.
+    /// When the new run replaces this one, its parent continues to wait.
     fileprivate func terminate(forResetOf base: Execution, _ reason: String, _ change: inout Change) {
-        if run === base { run.children.abandonAll() }
         guard run.state.firstRunID == base.state.firstRunID else { return run.terminate(because: reason, &change) }
         run.callbacks.withoutTriggering { run.terminate(because: reason, &change) }
         run.outbox.dropReportsOfEnd()

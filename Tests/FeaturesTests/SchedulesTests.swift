@@ -226,6 +226,20 @@ final class SchedulesTests: XCTestCase {
         XCTAssertEqual(bench.times, [1_010, 1_010, 1_030])
     }
 
+    func test_aResetSuccessorStillCountsAsRunning() throws {
+        let bench = try ScheduleBench()
+        try bench.create("@every 10s", .skip)
+        bench.pass(to: 1_012)
+        try bench.answer(.continueAsNewWorkflowExecutionCommandAttributes(.init()))
+        bench.pass(to: 1_014)
+        try bench.answer(.startTimerCommandAttributes(.init(timerID: "t", startToFireTimeout: .init(seconds: 500))))
+        let request = Temporal.ResetWorkflowExecutionRequest(
+            workflowExecution: bench.engine.cache.runs[1].execution, workflowTaskFinishEventID: 4)
+        bench.apply(.reset(.init(runID: "again", request: request)))
+        bench.pass(to: 1_025)
+        XCTAssertEqual([bench.engine.runCount, bench.engine.runningCount], [3, 1])
+    }
+
     func test_anUpdateLosesNoTimeThatWasDue() throws {
         let bench = try ScheduleBench()
         try bench.create("@every 10s", .allowAll)

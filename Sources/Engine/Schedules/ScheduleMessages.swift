@@ -62,14 +62,18 @@ extension ScheduleReport {
 }
 
 extension Execution {
-    /// Tells a schedule in another shard that the run has ended or resumed. Continue-as-new may drop the search attribute, but it keeps
-    /// the identity. Neither needs a mark, which a run from before a halving would lack.
-    func reportToRemoteSchedule() {
-        guard let namespace, !namespace.isHome, kind == .workflow, successor == nil else { return }
-        let (identity, prefix) = (request.identity.utf8, ScheduleOrder.identity(of: "", in: namespace.name).utf8)
+    /// Of the schedule that has begun the chain. Continue-as-new may drop the search attribute, but it keeps the identity. Neither
+    /// needs a mark, which a run from before a halving would lack.
+    package var scheduleID: String? {
+        let (identity, prefix) = (request.identity.utf8, ScheduleOrder.identity(of: "", in: namespaceName).utf8)
         let named =
             identity.starts(with: prefix) ? String(decoding: identity.dropFirst(prefix.count), as: UTF8.self) : nil
-        guard let id = named ?? request.scheduleID else { return }
+        return named ?? request.scheduleID
+    }
+
+    /// Tells a schedule in another shard that the run has ended or resumed.
+    func reportToRemoteSchedule() {
+        guard namespace?.isHome == false, kind == .workflow, successor == nil, let id = scheduleID else { return }
         outbox.send(.scheduleReport(ScheduleReport(of: self, scheduleID: id)))
     }
 }

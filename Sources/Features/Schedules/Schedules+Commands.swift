@@ -226,7 +226,9 @@ extension Schedules: Scheduler {
     }
 
     package func didResume(_ run: Execution, at milliseconds: Int64) {
-        guard let id = run.request.scheduleID, let schedule = self[id, in: run.state.namespace] else { return }
+        guard let id = rules.resumesContinuedActions ? run.scheduleID : run.request.scheduleID,
+            let schedule = self[id, in: run.state.namespace]
+        else { return }
         didResume(ScheduleReport(of: run), of: schedule, at: milliseconds)
     }
 

@@ -318,4 +318,27 @@ final class QueueOrderTests: XCTestCase {
         XCTAssertEqual(acceptedCount, QueueSettings.countMax - 1)
         XCTAssertLessThan((0..<16).count { configure("q\($0)", keys: 0..<1_000) == .done }, 16)
     }
+
+    func test_aFailedAdmissionOfAnEndedRunLeavesItsSlotToTheNext() throws {
+        let bench = Bench(try makeGroup(seed: 1) { _ in })
+        bench.limit(.admission, 1)
+        for id in ["h", "a", "b"] { bench.start(id) }
+        XCTAssertEqual(bench.ids(), ["h"])
+        func terminate(_ id: String) {
+            bench.group.propose(.terminate(request: .init(workflowExecution: .init(workflowID: id)))) { _ in }
+        }
+        // The end of `a` enters the log just before its admission, whose proposal then fails.
+        let handleEffects = bench.group.onTurn
+        bench.group.onTurn = {
+            terminate("a")
+            handleEffects()
+        }
+        terminate("h")
+        _ = bench.group.turn()
+        bench.group.onTurn = handleEffects
+        XCTAssertEqual(bench.group.proposalCount, 2)
+        _ = bench.group.turn(entryCountMax: 1)
+        bench.group.failProposals(areKept: false)
+        XCTAssertEqual(bench.ids(), ["b"])
+    }
 }

@@ -102,11 +102,11 @@ final class TestGroup: Group {
 
     /// As a turn of a node. False: it has applied nothing.
     @discardableResult
-    func turn() -> Bool {
+    func turn(entryCountMax: Int = .max) -> Bool {
         send()
         let first = appliedIndex
         var answers: [(Result<Void, CommandError>) -> Void] = []
-        while log.count > appliedIndex.rawValue {
+        while log.count > appliedIndex.rawValue, answers.count < entryCountMax {
             let place = Int(appliedIndex.rawValue)
             guard machine.apply(log[place].payload[...], applied(place), proposal: log[place].proposal) else {
                 for later in max(lookedAheadCount, place + 1)..<log.count {

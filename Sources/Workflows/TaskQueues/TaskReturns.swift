@@ -35,10 +35,11 @@ final class TaskReturns {
         call.respond(MessageResponse(success: true))
     }
 
-    /// Returns false unless another shard has the task's run. If that one is down, the task times out.
+    /// Returns false unless another group has the task's run. If that one is down, the task times out.
     func passOn(_ token: TaskToken, in namespace: Namespace.Number) -> Bool {
-        guard token.workflowHash != 0, machine.engine.namespaces[number: namespace]?.owns(token.workflowHash) == false
-        else { return false }
+        let engine = machine.engine
+        let isHere = engine.namespaces[held: namespace]?.owns(token.workflowHash) ?? !engine.hasMoved(namespace)
+        guard token.workflowHash != 0, !isHere else { return false }
         let target = GroupTarget.shardOfNumber(namespace, hash: token.workflowHash)
         let timeout = Nanoseconds.milliseconds(group.node.limits.node.proposalTimeoutMilliseconds)
         router?.call(ReturnTaskRequest(taskToken: token.encoded()), at: target, timeout: timeout) { _ in }

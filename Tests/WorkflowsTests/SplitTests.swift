@@ -136,7 +136,12 @@ final class SplitTests: XCTestCase {
 
     /// A worker accepts an update just after a freeze, and the workflow has `runCount` runs when the update is sent again.
     /// - Returns: the newest run, and the outcomes of both calls.
-    private func repeatUpdate(runCount: Int, hasCallback: Bool = false, requestID: String = "r") throws
+    private func repeatUpdate(
+        runCount: Int, hasCallback: Bool = false, requestID: String = "r",
+        send: (UpdateCalls, TestCall, Temporal.UpdateWorkflowExecutionRequest) -> Void = {
+            $0.updateWorkflowExecution($1, $2)
+        }
+    ) throws
         -> (newest: Execution, outcomes: [String])
     {
         let group = try makeGroup(cachedCount: 100)
@@ -152,8 +157,8 @@ final class SplitTests: XCTestCase {
             let task = try Temporal.PollWorkflowTaskQueueResponse(decoding: XCTUnwrap(polled.answers.first).get())
             return try TaskToken(decoding: task.taskToken)
         }
-        group.start("w")
-        calls.updateWorkflowExecution(first, update)
+        group.start("w") { $0.requestID = "start" }
+        send(calls, first, update)
         group.commit()
         let token = try takeTask()
         group.apply(split)
@@ -174,7 +179,7 @@ final class SplitTests: XCTestCase {
             group.apply(.completeWorkflowTask(token: try takeTask(), request: .init(commands: [next])))
         }
         update.request?.requestID = requestID
-        calls.updateWorkflowExecution(second, update)
+        send(calls, second, update)
         group.commit()
         return (try XCTUnwrap(group.newest("w")), outcomes(first, second))
     }
@@ -197,6 +202,39 @@ final class SplitTests: XCTestCase {
     func test_theSearchForAnInterruptedUpdateIsBounded() throws {
         let most = UpdateCalls.repeatedUpdateRunCountMax
         XCTAssertEqual(try [most, most + 1].map { try repeatUpdate(runCount: $0).newest.updates.all.count }, [0, 1])
+    }
+
+    func test_anUpdateOfRaftoralsAPIThatIsRepeatedAfterTheFreezeDoesNotReachTheNextRun() throws {
+        let (newest, outcomes) = try repeatUpdate(runCount: 2) { calls, call, _ in
+            WorkflowService(workflows: calls.workflows).update(
+                call, .init(workflowID: "w", name: "add", requestID: "u"))
+        }
+        XCTAssertEqual(outcomes, ["moved", "ok"])
+        XCTAssertEqual(newest.updates.all.count, 0)
+    }
+
+    func test_anUpdateWithStartThatIsSentAgainAfterTheFreezeDoesNotReachTheNextRun() throws {
+        for policy: Temporal.WorkflowIdConflictPolicy in [.useExisting, .fail, .terminateExisting] {
+            let start = Temporal.StartWorkflowExecutionRequest(
+                workflowID: "w", workflowType: .init(name: "t"), taskQueue: .init(name: "q"), requestID: "start",
+                workflowIDConflictPolicy: policy)
+            let (newest, outcomes) = try repeatUpdate(runCount: 2) {
+                $0.executeMultiOperation(
+                    $1,
+                    .init(operations: [.init(operation: .startWorkflow(start)), .init(operation: .updateWorkflow($2))]))
+            }
+            XCTAssertEqual(outcomes, ["ok", "ok"], "\(policy)")
+            XCTAssertEqual(newest.updates.all.count, 0, "\(policy)")
+        }
+    }
+
+    func test_anUndeliveredTaskFollowsItsNamespaceOnceThatHasMoved() throws {
+        let group = try makeGroup()
+        let (returns, token) = (TaskReturns(group, group.machine), TaskToken(workflowHash: 1))
+        group.apply(split)
+        XCTAssertFalse(returns.passOn(token, in: 0))
+        group.apply(commit)
+        XCTAssertEqual([0, 1, 2].map { returns.passOn(token, in: $0) }, [true, false, false])
     }
 
     func test_callsFollowTheirNamespaceUnlessARepetitionWouldActTwice() throws {

@@ -8,7 +8,7 @@ import RaftoralWorkflows
 // A freeze ends the waits for updates, and SDKs send those again that are not accepted yet. The worker's answer has waited too. If it
 // comes first and continues the workflow as new, the next run would take the repetition for another update.
 extension UpdateCalls {
-    /// For this long after the pause of a split, an update is also looked for in the runs that its workflow has had since.
+    /// For this long after the pause of a split, an update is also looked for in the runs that have continued as new since.
     private static let repeatedUpdateMilliseconds: UInt64 = 10_000
     /// The runs of one workflow in which an update is looked for after a split.
     static let repeatedUpdateRunCountMax = 16

@@ -19,7 +19,7 @@ final class NamelessUpdateCall: WrappingCall {
         guard isWaiting, status.isMoved else { return wrapped.fail(status, details: details) }
         wrapped.fail(
             .aborted,
-            "the workflow has the update, but a split of its group has ended the wait for the outcome: "
+            "a split has ended the wait for the update, which the workflow may or may not carry out: "
                 + "give updates a request_id, so that the wait can continue")
     }
 }

@@ -21,10 +21,14 @@ extension WorkflowService {
             let updateID = request.requestID.isEmpty ? node.makeRequestID() : request.requestID
             let asked = Temporal.Request(meta: .init(updateID: updateID, identity: "raftoral"), input: input.encoded())
             guard !run.isSwiftWorkflow else { return send(asked, to: run, call) }
-            let update = Temporal.UpdateWorkflowExecutionRequest(workflowExecution: run.execution, request: asked)
-            UpdateCalls(workflows: workflows, namespace: namespace).update(call, update, by: nil) {
-                UpdateOutcome($2).response
+            let calls = UpdateCalls(workflows: workflows, namespace: namespace)
+            func update(_ run: Execution) {
+                calls.update(call, .init(workflowExecution: run.execution, request: asked), by: nil) {
+                    UpdateOutcome($2).response
+                }
             }
+            guard calls.expectsRepetitions, request.runID == nil, request.runUUID.isEmpty else { return update(run) }
+            calls.joinInterrupted(.init(request: asked), of: run.request.workflowID, call) { update($0 ?? run) }
         }
     }
 

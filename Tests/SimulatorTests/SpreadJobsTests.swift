@@ -71,6 +71,20 @@ final class SpreadJobsTests: ClusterOfShards {
         XCTAssertEqual(try schedule().schedule?.state?.paused, true)
     }
 
+    func test_aTriggerIsSkippedOnlyUntilTheRunInAnotherGroupHasEnded() throws {
+        let groups = try spread()
+        try createSchedule(of: id("w", ownedBy: groups[1]), .init(overlapPolicy: .skip, keepOriginalWorkflowID: true))
+        for _ in 0..<2 { try trigger() }
+        let (other, home) = try (leader(of: groups[1]), leader(of: groups[0]))
+        var end = try pollTask().completion([.completeWorkflowExecutionCommandAttributes(.init())])
+        end.namespace = namespace
+        network.slowDown(other.loop.host, home.loop.host, by: 100)
+        try call(end, at: other)
+        try trigger()
+        let info = try schedule().info
+        XCTAssertEqual([info?.actionCount, info?.overlapSkipped], [2, 1])
+    }
+
     func test_aTriggerReturnsWhenItHasReplacedTheRunInAnotherGroup() throws {
         let id = try id("w", ownedBy: spread()[1])
         try createSchedule(of: id, .init(overlapPolicy: .terminateOther, keepOriginalWorkflowID: true))

@@ -1,5 +1,5 @@
 public enum Version {
-    public static let text = "0.4.0-dev"
+    public static let text = "0.5.0-dev"
 
     /// Rises by one with each kind of command, message or record that older programs cannot read. What came with a level
     /// is used only once every member of the cluster has announced that level.
@@ -11,6 +11,7 @@ public enum Version {
     /// From here on the engine knows the level of its group, and decides by it: `Rules` lists the differences.
     public static let rulesLevel: UInt32 = 7
 
-    /// The first level after release 0.3.0. It corrects results of that release.
+    /// The level of release 0.4.0, which corrects results of 0.3.0. Its entries keep their results, so a further
+    /// correction needs level 9.
     public static let correctionsLevel: UInt32 = 8
 }

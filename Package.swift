@@ -6,11 +6,11 @@ import PackageDescription
 let imports: KeyValuePairs = [
     "Base": "Glibc",
     "Telemetry": "Logging Synchronization",
-    "Raft": "DequeModule",
-    "Storage": "Raft CSQLite CChecksum CZstd DequeModule Glibc",
+    "Raft": "",
+    "Storage": "Raft CSQLite CChecksum CZstd Glibc",
     "StorageTesting": "Storage",
-    "Transport": "CNGHTTP2 CHTTPParser COpenSSLShims CZlib DequeModule Glibc",
-    "Reactor": "CUV CUVShims CCurlShims DequeModule HeapModule Glibc Synchronization",
+    "Transport": "CNGHTTP2 CHTTPParser COpenSSLShims CZlib Glibc",
+    "Reactor": "CUV CUVShims CCurlShims Glibc Synchronization",
     "Protobuf": "CProtobuf Glibc",
     "Generated/Messages": "Protobuf Raft CProtobuf CMessages",
     "Generated/TemporalMessages": "Protobuf CProtobuf CTemporalMessages",
@@ -19,21 +19,21 @@ let imports: KeyValuePairs = [
     "Access": "Transport Messages CSignatureShims Glibc",
     "ObjectStores": "Transport Access Reactor COpenSSL FoundationEssentials Glibc",
     "ClusterClient": "Transport Protobuf Messages",
-    "Router": "Transport Protobuf Messages Access DequeModule",
+    "Router": "Transport Protobuf Messages Access",
     "Cluster":
-        "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging DequeModule Synchronization",
-    "Archive": "Raft Storage Protobuf Messages Access ClusterClient Cluster CArchiveShims CZstd DequeModule",
+        "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging Synchronization",
+    "Archive": "Raft Storage Protobuf Messages Access ClusterClient Cluster CArchiveShims CZstd",
     "ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
     "Web": "Transport Messages Access ProtoJSON Router Cluster Page Logging Glibc",
     "Audit": "Transport Protobuf Messages Access ProtoJSON Router Cluster Reactor Logging",
     "Model": "Messages",
-    "Runtime": "Messages Model DequeModule FoundationEssentials Synchronization",
-    "Engine": "Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model DequeModule HeapModule",
+    "Runtime": "Messages Model FoundationEssentials Synchronization",
+    "Engine": "Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model",
     "Workflows":
-        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck Logging DequeModule",
+        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck Logging",
     "Features":
-        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows DequeModule",
-    "Legacy": "Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows DequeModule",
+        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows",
+    "Legacy": "Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows",
     "Node":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster Archive Workflows Features Legacy Logging Glibc",
     "Raftoral":
@@ -48,7 +48,7 @@ let imports: KeyValuePairs = [
     "CommandLine":
         "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Node Reactor ObjectStores Raftoral Transfer ClientCommands ArgumentParser Logging FoundationEssentials Glibc Synchronization",
     "Simulator":
-        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Router Workflows Node Web Logging DequeModule HeapModule Foundation Glibc",
+        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Router Workflows Node Web Logging Foundation Glibc",
     "SimulatorName": "Simulator",
     "SimulatorCommand": "Simulator ArgumentParser Foundation",
 ]
@@ -70,8 +70,6 @@ let tests: KeyValuePairs = [
 let libraries: [String: Target.Dependency] = [
     "ArgumentParser": .product(name: "ArgumentParser", package: "swift-argument-parser"),
     "CoreMetrics": .product(name: "CoreMetrics", package: "swift-metrics"),
-    "DequeModule": .product(name: "DequeModule", package: "swift-collections"),
-    "HeapModule": .product(name: "HeapModule", package: "swift-collections"),
     "InMemoryTracing": .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
     "Logging": .product(name: "Logging", package: "swift-log"),
     "ServiceLifecycle": .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
@@ -158,7 +156,6 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/apple/swift-log", from: "1.14.0"),
         .package(url: "https://github.com/apple/swift-metrics", from: "2.10.1"),
-        .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.11.0"),
         .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.4.1"),
     ],

@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralModel

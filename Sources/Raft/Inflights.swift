@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 
 /// The append messages sent to one follower and not yet acknowledged, bounded by count and by bytes of entry data.

@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 
 /// The stable log in memory: what the durable log holds, as the core reads it.

@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 
 /// Reads that wait on the leader (Raft dissertation §6.4).

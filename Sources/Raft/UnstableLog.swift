@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 
 /// The end of the log that is not known to be stable: entries from `offset` on, and maybe a snapshot before them.

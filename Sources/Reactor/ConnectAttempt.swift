@@ -1,6 +1,5 @@
 import RaftoralCUV
 import RaftoralCUVShims
-import DequeModule
 import Glibc
 import RaftoralBase
 

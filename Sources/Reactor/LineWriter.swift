@@ -1,5 +1,4 @@
 import RaftoralCUVShims
-import DequeModule
 import Glibc
 import RaftoralBase
 import RaftoralTelemetry

@@ -1,6 +1,5 @@
 import RaftoralCUV
 import Glibc
-import HeapModule
 import RaftoralBase
 import RaftoralTelemetry
 

@@ -1,4 +1,3 @@
-import HeapModule
 import RaftoralBase
 
 /// The participants of the loop's turns.

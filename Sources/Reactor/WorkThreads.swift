@@ -1,5 +1,4 @@
 import RaftoralCUV
-import DequeModule
 import Glibc
 import RaftoralBase
 import Synchronization

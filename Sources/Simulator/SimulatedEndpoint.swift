@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 
 /// One end of a connection.

@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 
 /// The event loop of one life of one machine: its clock, its turns, its work items and the executor of its tasks.

@@ -1,4 +1,3 @@
-import HeapModule
 import RaftoralBase
 
 /// Virtual time, and everything that is still to happen. One thread; the same seed gives the same course of events.

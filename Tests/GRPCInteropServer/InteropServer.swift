@@ -1,4 +1,3 @@
-import DequeModule
 import Glibc
 import RaftoralBase
 import RaftoralProtobuf

@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 
 /// Turns a node's renewals into its lease. All times are readings of that node's `continuousNow`.

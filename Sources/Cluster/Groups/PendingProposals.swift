@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 
 /// The commands of this node that wait to be applied, for one group, in the order in which they came.

@@ -1,4 +1,3 @@
-import DequeModule
 import Logging
 import RaftoralBase
 import RaftoralRaft

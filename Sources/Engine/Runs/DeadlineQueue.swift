@@ -1,4 +1,3 @@
-import HeapModule
 import RaftoralBase
 
 /// The deadlines of the runs in the cache. When more are due than the leader proposes at once, namespaces take turns.

@@ -1,4 +1,3 @@
-import HeapModule
 import RaftoralBase
 
 /// An activity or a timer that is open.

@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 
 /// Below protocol level 7: which ended runs entries can still find, and what the runs count for. As in release 0.2.0, this is

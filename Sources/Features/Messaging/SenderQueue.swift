@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 
 /// The runs that have messages for one shard, in the order of their turns.

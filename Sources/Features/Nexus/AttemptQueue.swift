@@ -1,4 +1,4 @@
-import DequeModule
+import RaftoralBase
 
 /// The attempts that wait for a carrier, in order. Withdrawn ones stay until they are the majority, so a withdrawal takes constant
 /// time on average. `isEmpty` and `popFirst` include them.

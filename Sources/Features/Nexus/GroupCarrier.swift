@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 @_spi(Injected) import RaftoralCluster
 import RaftoralEngine

@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 import RaftoralTelemetry
 import RaftoralTransport

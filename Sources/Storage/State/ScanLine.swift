@@ -1,4 +1,4 @@
-import DequeModule
+import RaftoralBase
 
 /// Decides which long read runs next. Tenants take turns, and those without a running read go first.
 ///

@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 
 /// Calls to one server, over one HTTP/2 connection at a time, made when there is a call and remade after a loss.

@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 
 /// A call's claim to memory for a large request or answer.

@@ -1,5 +1,5 @@
+import RaftoralBase
 import RaftoralCZlib
-import DequeModule
 
 /// Inflates messages that came compressed by gzip (RFC 1952), for all calls of a server or channel.
 ///

@@ -1,4 +1,4 @@
-import DequeModule
+import RaftoralBase
 
 /// The messages of one call that wait to be sent, framed: a flag, a length of four bytes, the message.
 ///

@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 
 /// Workers that have shut down lately, by their instance keys. A poll that was on its way then gets an empty answer at once: the worker

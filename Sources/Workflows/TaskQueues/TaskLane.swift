@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 
 /// The tasks of one priority and one fairness key, in order. The first ones are in memory.

@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages

@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 
 @testable import RaftoralRaft

@@ -35,11 +35,11 @@ pytest() { # FILE
 }
 kills() {
     export RAFTORAL_KILL_ROUNDS=${RAFTORAL_KILL_ROUNDS:-200}
-    pytest test_kill_nine.py
+    pytest faults/test_kill_nine.py
 }
 churn() {
     export RAFTORAL_CHURN_ROUNDS=${RAFTORAL_CHURN_ROUNDS:-50}
-    pytest test_membership_churn.py
+    pytest faults/test_membership_churn.py
 }
 
 parts=("$@")

@@ -101,12 +101,12 @@ generate Tests/Messages/proto Tests/Messages/C Tests/Messages/Swift
 
 # The table by which requests of Temporal's API are checked. The public descriptors are those of the SDK that the examples use.
 mkdir "$fresh/requests"
-"$(scripts/venv.sh Examples)" -B scripts/request_table.py >"$fresh/requests/request_table.c"
+"$(scripts/venv.sh Examples)" -B scripts/generators/request_table.py >"$fresh/requests/request_table.c"
 place "$fresh/requests" $generated/CTemporalMessages request_table.c
 
 # The numbers of fields that are read or written without a generated message.
 protoc --proto_path=proto --include_imports --descriptor_set_out="$fresh/own.bin" raftoral.proto peer.proto
-"$(scripts/venv.sh Examples)" -B scripts/field_numbers.py "$fresh/own.bin" >"$fresh/FieldNumbers.swift"
+"$(scripts/venv.sh Examples)" -B scripts/generators/field_numbers.py "$fresh/own.bin" >"$fresh/FieldNumbers.swift"
 place "$fresh" Sources/Protobuf/Generated FieldNumbers.swift
 
 # What server reflection serves: the descriptions of all services, as one FileDescriptorSet.
@@ -116,9 +116,9 @@ protoc --proto_path=proto --proto_path=proto/temporal --include_imports --descri
 embed "$fresh/descriptors.bin" proto/ raftoral_descriptor_set $generated/CMessages descriptors
 
 # What the HTTP API reads and writes JSON by, and the list of the page's files.
-"$(scripts/venv.sh Examples)" -B scripts/public_descriptors.py >"$fresh/public.bin"
+"$(scripts/venv.sh Examples)" -B scripts/generators/public_descriptors.py >"$fresh/public.bin"
 embed "$fresh/public.bin" "Temporal's public API" raftoral_public_descriptor_set $generated/CPublicAPI public_descriptors
-scripts/page-files.sh >"$fresh/page_files.c"
+scripts/generators/page-files.sh >"$fresh/page_files.c"
 place "$fresh" Sources/Page page_files.c
 
 mkdir "$fresh/methods"

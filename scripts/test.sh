@@ -16,7 +16,7 @@ for name in "${parts[@]}"; do
 done
 wanted() { [[ " ${parts[*]} " =~ \ ($1)\  ]]; }
 
-. scripts/parts.sh
+. scripts/testing/parts.sh
 # Variables of the `make` that runs this are not for those that it runs.
 unset MAKEFLAGS MAKEOVERRIDES MFLAGS PARTS
 cores=$(nproc)
@@ -43,17 +43,17 @@ build() { RAFTORAL_OPTIMIZE=1 scripts/swift-build.sh --build-tests --no-verifier
 
 xctest() {
     local program=$bin/raftoralPackageTests.xctest code=0 module
-    for module in $(scripts/test-modules.sh); do
+    for module in $(scripts/testing/test-modules.sh); do
         [ -d "$bin/${module}Tests.build" ] ||
             { echo "test: Tests/${module}Tests was not built: add it to Package.swift" >&2; code=1; }
     done
-    python3 -B scripts/xctest.py "$program" "$part_logs/xctest" --jobs "${TEST_JOBS:-$cores}" --simulator-allocator "$allocator" |
+    python3 -B scripts/testing/xctest.py "$program" "$part_logs/xctest" --jobs "${TEST_JOBS:-$cores}" --simulator-allocator "$allocator" |
         tee "$part_logs/xctest.log" || code=1
     "$program" --testing-library swift-testing || code=1
     return "$code"
 }
 
-conformance() { scripts/conformance.sh "$bin/raft-conformance"; }
+conformance() { scripts/testing/conformance.sh "$bin/raft-conformance"; }
 
 # These tests mostly wait, so more workers than cores pay. The tests of one file stay together: they share nodes.
 python_tests() {
@@ -105,7 +105,7 @@ stop_after_failure
 ! wanted python || part python python_tests
 ! wanted simulator || finish_part simulator
 ! wanted fuzz || finish_part fuzz
-scripts/reference-data.sh || (($? == 1)) || failed=1
+scripts/testing/reference-data.sh || (($? == 1)) || failed=1
 table
 # The runners' own lists of failures are far above by now.
 ((failed == 0)) || grep -shE '^(E   |(FAILED|ERROR) [A-Z])' "$part_logs"/{xctest,python}.log | cut -c -200 | tail -n 12

@@ -11,7 +11,7 @@ import RaftoralTransport
 /// with the request, `/echo.Echo/Stream` with every message, `/echo.Echo/Fail` with the status whose number is the
 /// first byte, `/echo.Echo/Never` not at all, `/echo.Echo/Metadata` with the request's metadata as headers and as
 /// trailers, `/echo.Echo/Counters` with the server's metrics. `/bench.Echo/Unary` and `/bench.Echo/Stream` decode the message (a text and bytes, as
-/// `google.protobuf.Any` has them) and encode it again: Benchmarks/echo.proto.
+/// `google.protobuf.Any` has them) and encode it again: Benchmarks/transport/echo.proto.
 @main
 enum EchoServer {
     static func main() throws {

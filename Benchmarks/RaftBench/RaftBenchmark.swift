@@ -7,7 +7,7 @@ import RaftoralRaft
 ///
 /// `raft-bench [SECONDS [BATCH…]]` prints committed and applied entries per second of one core, for several batch
 /// sizes: each batch is one proposal that goes the whole way before the next. `raft-bench --proposals N BATCH` makes N
-/// proposals and prints nothing, for `scripts/bench-raft.sh` to count instructions and allocations.
+/// proposals and prints nothing, for `Benchmarks/replication/raft.sh` to count instructions and allocations.
 @main
 struct RaftBenchmark {
     static func main() throws {

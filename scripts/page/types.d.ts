@@ -1,4 +1,4 @@
-// The types that the JSDoc comments of Sources/Page/files name. scripts/check-page.sh generates `Services`, and the messages in
+// The types that the JSDoc comments of Sources/Page/files name. scripts/page/check-page.sh generates `Services`, and the messages in
 // `Temporal` and `Raftoral`.
 
 type Props = { selector?: never; [name: string]: unknown };

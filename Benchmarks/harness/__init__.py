@@ -1,0 +1,1 @@
+"""What all benchmarks share: nodes, load generators and tables."""

@@ -1,0 +1,1 @@
+"""Benchmarks of large states: growth, copies, archives and imports."""

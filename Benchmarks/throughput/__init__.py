@@ -1,0 +1,1 @@
+"""Benchmarks of the rate and the latency of workflows."""

@@ -1,0 +1,22 @@
+#!/usr/bin/env bash
+# Shell files pass shellcheck, Python passes ruff, and Python outside of Tests is checked for types (pyproject.toml).
+# The JavaScript of the web UI passes check-page.sh.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+scripts/deps.sh shellcheck
+tools=$(dirname "$(scripts/venv.sh)")
+
+# What is new and not yet added counts, too.
+files() { git ls-files --cached --others --exclude-standard -- "$@" | while read -r file; do [ ! -e "$file" ] || echo "$file"; done; }
+mapfile -t shell < <(files '*.sh' .ci/run)
+mapfile -t typed < <(files '*.py' ':!Tests')
+shellcheck "${shell[@]}"
+"$tools/ruff" check --quiet .
+"$tools/mypy" --no-error-summary "${typed[@]}"
+scripts/page/check-page.sh
+
+# The programs of the benchmarks, which no test builds with their SDKs.
+NODE_PATH=/usr/share/nodejs /usr/bin/eslint --no-eslintrc --config scripts/page/eslint.json --env node --format unix Benchmarks/peers
+/usr/bin/tsc --project Benchmarks/peers
+"$(command -v cc || command -v clang)" -fsyntax-only -Wall -Werror Benchmarks/*/*.c
+if command -v gofmt >/dev/null; then gofmt -d Benchmarks/peers | diff /dev/null -; fi

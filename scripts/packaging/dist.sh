@@ -1,0 +1,35 @@
+#!/usr/bin/env bash
+# Links the program with the Swift runtime and the C libraries inside, so that it runs on any Linux with a C library no older
+# than this machine's: .build/dist/raftoral, with its size and what it still links to. Everything else is taken as it was built.
+#   dist.sh BUILD-COMMAND…    what builds the program: 'make dist' passes that of 'make build'
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+(($#)) || { echo "usage: $0 BUILD-COMMAND… (or 'make dist')" >&2; exit 64; }
+out=$PWD/.build/dist
+mkdir -p "$out/pkgconfig" "$out/lib"
+
+# The same libraries by their archives: each .pc file takes precedence over the system's.
+archive() { # NAME FLAGS…: the package, and what links it statically
+    local name=$1
+    shift
+    printf 'Name: %s\nDescription: static\nVersion: %s\nCflags: %s\nLibs: %s\n' \
+        "$name" "$(pkg-config --modversion "$name")" "$(pkg-config --cflags "$name")" "$*" >"$out/pkgconfig/$name.pc"
+}
+
+archive libuv -l:libuv_a.a -lpthread -ldl -lrt
+archive sqlite3 -l:libsqlite3.a -lm -l:libz.a
+archive zlib -l:libz.a
+archive libzstd -l:libzstd.a
+archive libprotobuf-c -l:libprotobuf-c.a
+archive openssl -l:libssl.a -l:libcrypto.a -ldl -lpthread
+# http-parser has no .pc file. The linker finds its archive in the folder of the next line before the system's shared library.
+ln -sf "$("$(command -v clang || command -v cc)" -print-file-name=libhttp_parser.a)" "$out/lib/libhttp_parser.a"
+archive libnghttp2 "-L$out/lib" -l:libnghttp2.a
+
+PKG_CONFIG_PATH=$out/pkgconfig "$@"
+strip -o "$out/raftoral" "$("$@" --show-bin-path)/raftoral"
+
+echo
+echo "dist: $out/raftoral, $(($(stat -c %s "$out/raftoral") / 1024)) KiB, $("$out/raftoral" --version)"
+echo "dist: it links to"
+readelf -d "$out/raftoral" | sed -n 's/.*(NEEDED).*\[\(.*\)\]/        \1/p'

@@ -1,5 +1,0 @@
-#!/usr/bin/env bash
-# Prints the modules that have Swift tests, one a line: Engine stands for Tests/EngineTests.
-set -euo pipefail
-cd "$(dirname "$0")/../Tests"
-for folder in *Tests/; do echo "${folder%Tests/}"; done

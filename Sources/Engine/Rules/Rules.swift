@@ -11,7 +11,7 @@ public struct Rules: Equatable, Sendable {
     public init(level: UInt32) { self.level = level }
 
     private var isLevel7: Bool { level >= Version.rulesLevel }
-    /// Only the files of this folder use it.
+    /// Only the files of this folder use it. Release 0.4.0 has this level, so a new rule needs level 9.
     var isLevel8: Bool { level >= Version.correctionsLevel }
 
     /// The level of a command that the engine applies at every level.

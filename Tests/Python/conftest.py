@@ -34,13 +34,17 @@ def pytest_configure(config):
     if code != 0:
         raise pytest.UsageError("protoc refuses proto/*.proto")
     sys.path.insert(0, str(out))
-    sys.path.insert(0, str(pathlib.Path(__file__).parent))
+    # Workers that tests start as programs import helpers too.
+    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(REPOSITORY / "Tests/Python"), os.environ.get("PYTHONPATH")]))
 
 
 def pytest_collection_modifyitems(items):
-    """Files with a long test come first, so that no worker begins one when the others are done."""
+    """Files with a long test come first, so that no worker begins one when the others are done.
+
+    Then the file's name decides. By folder, all the heavy tests of `faults` would run at once.
+    """
     long_files = {item.path for item in items if item.get_closest_marker("long")}
-    items.sort(key=lambda item: item.path not in long_files)
+    items.sort(key=lambda item: (item.path not in long_files, item.path.name))
 
 
 def pytest_report_collectionfinish():
@@ -64,7 +68,7 @@ def program():
 @pytest.fixture
 def processes(program, tmp_path):
     """Starts programs that are ended with the test."""
-    from nodes import Processes
+    from support.nodes import Processes
 
     started = Processes(program, tmp_path)
     yield started
@@ -74,7 +78,7 @@ def processes(program, tmp_path):
 @pytest.fixture
 def services(program, tmp_path):
     """As `processes`, for the program of Tests/OrderService: nodes with Swift workflows of their own."""
-    from nodes import Processes
+    from support.nodes import Processes
 
     started = Processes(program.parent / "order-service", tmp_path)
     yield started
@@ -84,7 +88,7 @@ def services(program, tmp_path):
 @pytest.fixture(scope="module")
 def cluster(program, tmp_path_factory):
     """Three nodes that are one cluster, shared by the tests of a module."""
-    from nodes import Processes
+    from support.nodes import Processes
 
     started = Processes(program, tmp_path_factory.mktemp("cluster"))
     try:
@@ -96,8 +100,8 @@ def cluster(program, tmp_path_factory):
 @pytest.fixture(scope="module")
 def both_sides(program, tmp_path_factory):
     """The addresses of Temporal's server and of a node, shared by the tests of a module."""
-    from moves import source_server
-    from nodes import Processes
+    from migration.moves import source_server
+    from support.nodes import Processes
 
     started = Processes(program, tmp_path_factory.mktemp("sides"))
     try:
@@ -110,7 +114,7 @@ def both_sides(program, tmp_path_factory):
 @pytest.fixture
 def move(processes, both_sides):
     """A new namespace on Temporal's server, which the node lacks."""
-    from moves import Move
+    from migration.moves import Move
 
     made = Move(processes, *both_sides, f"shop-{uuid.uuid4().hex[:8]}")
     yield made.register()

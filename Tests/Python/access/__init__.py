@@ -1,0 +1,1 @@
+"""TLS, tokens, sign-in and the audit log."""

@@ -1,0 +1,1 @@
+"""Backups, archives, standbys, cold storage and recovery."""

@@ -1,0 +1,109 @@
+"""Workers that outlive a restore or a recovery use nothing that they have cached of the lost time.
+
+RAFTORAL_COLLECTOR names a worker of another SDK. It gets an address, and implements `Collect` on the queue `q`.
+"""
+
+import asyncio
+import os
+import shutil
+import sys
+from datetime import timedelta
+
+import pytest
+from temporalio import workflow
+from temporalio.api.workflowservice.v1 import ResetStickyTaskQueueRequest
+from temporalio.client import Client
+from temporalio.worker import UnsandboxedWorkflowRunner, Worker
+
+
+@workflow.defn
+class Collect:
+    def __init__(self):
+        self.values = []
+
+    @workflow.run
+    async def run(self):
+        await workflow.wait_condition(lambda: "end" in self.values)
+        return self.values
+
+    @workflow.signal
+    def add(self, value: str):
+        self.values.append(value)
+
+    @workflow.query
+    def seen(self):
+        return self.values
+
+
+async def work(address):
+    # Only their instance keys tell the workers apart.
+    client = await Client.connect(address, identity="same")
+    await Worker(client, task_queue="q", workflows=[Collect], workflow_runner=UnsandboxedWorkflowRunner(), debug_mode=True).run()
+
+
+async def seen(run):
+    return await run.query("seen", rpc_timeout=timedelta(seconds=120))
+
+
+async def spread(client, run, known, values):
+    """Each signal may go to any worker, so that several cache the run."""
+    for count, value in enumerate(values, 1):
+        await run.signal("add", value)
+        assert await seen(run) == known + values[:count]
+        request = ResetStickyTaskQueueRequest(namespace="default", execution={"workflow_id": run.id})
+        if count < len(values):
+            await client.workflow_service.reset_sticky_task_queue(request)
+
+
+@pytest.mark.parametrize("way", ["restore", "recover"])
+def test_results_and_queries_follow_from_the_history(processes, tmp_path, way):
+    from support.nodes import Program, leader_and_followers, wait_for_voters
+
+    def command(*flags):
+        code, out, err = processes.run(*flags)
+        assert code == 0, out + err
+
+    node = processes.node("--bootstrap", "--data-dir", "old").wait_until_running()
+    worker = os.environ.get("RAFTORAL_COLLECTOR", "").split() or [sys.executable, __file__]
+    processes.started += [Program([*worker, node.address], tmp_path) for _ in range(3)]
+
+    def keep_state():
+        if way == "restore":
+            command("backup", "--out", "backup.sqlite", "--address", node.address)
+            return node
+        node.end()
+        shutil.copytree(tmp_path / "old", tmp_path / "new")
+        return processes.node("--data-dir", "old", port=node.port).wait_until_running()
+
+    def rewind():
+        verb = ["restore", "--from", "backup.sqlite"] if way == "restore" else ["cluster", "recover", "--yes"]
+        command(*verb, "--data-dir", "new", "--address", node.address)
+        first = processes.node("--data-dir", "new", port=node.port).wait_until_running()
+        if way == "restore":
+            # The workers reach a leader that has its state from an image, through a follower.
+            second = processes.node("--peers", first.address).wait_until_running()
+            wait_for_voters(first, 2)
+            command("cluster", "transfer-leader", str(second.status().node_id), "--address", first.address)
+            assert leader_and_followers([first, second])[0] is second
+
+    async def main():
+        client = await Client.connect(node.address)
+        runs = [await client.start_workflow("Collect", id=f"w{number}", task_queue="q") for number in range(4)]
+        await asyncio.gather(*(spread(client, run, [], ["kept"]) for run in runs))
+        old = keep_state()
+        await asyncio.gather(*(spread(client, run, ["kept"], ["lost"] * 6) for run in runs))
+        old.end()
+        rewind()
+        for run in runs[:2]:
+            assert await seen(run) == ["kept"]
+        await asyncio.gather(*(spread(client, run, ["kept"], ["new"] * 10) for run in runs))
+        for run in runs:
+            await run.signal("add", "end")
+            assert await run.result() == ["kept", *["new"] * 10, "end"]
+            assert not any(event.HasField("workflow_task_failed_event_attributes") for event in (await run.fetch_history()).events)
+
+    asyncio.run(asyncio.wait_for(main(), 400))
+
+
+if __name__ == "__main__":
+    asyncio.run(work(sys.argv[1]))

@@ -1,0 +1,1 @@
+"""What earlier releases wrote and answered, and upgrades from them."""

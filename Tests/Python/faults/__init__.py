@@ -1,0 +1,1 @@
+"""Clusters under load while nodes are killed or cut off."""

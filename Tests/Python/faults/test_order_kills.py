@@ -1,0 +1,144 @@
+"""An order service in Swift, whose nodes die by kill -9 all the time: every order ends, each is charged once, and refunded exactly
+when it does not come to its end.
+
+RAFTORAL_ORDERS and RAFTORAL_ORDER_KILLS make it longer: `make kills-orders` does 10,000 orders and 100 kills.
+"""
+
+import collections
+import json
+import os
+import random
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import grpc
+import raftoral_pb2 as pb
+
+from support.nodes import json_payload
+
+ORDERS = int(os.environ.get("RAFTORAL_ORDERS", "200"))
+KILLS = int(os.environ.get("RAFTORAL_ORDER_KILLS", "5"))
+PASSING = {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED}
+HOUR = 3_600_000
+# How long orders wait for each answer, what they are told and when, and how they end.
+KINDS = {
+    "approved": ([HOUR, 0], [True], pb.COMPLETED),
+    "approved late": ([300, HOUR], [None, True], pb.COMPLETED),
+    "forgotten": ([300, 300], [], pb.FAILED),
+    "declined": ([HOUR, 0], [False], pb.FAILED),
+    "cancelled": ([HOUR, 0], ["cancel"], pb.CANCELLED),
+    "too expensive": ([HOUR, 0], [], pb.FAILED),
+}
+
+
+class Shop:
+    """Clients of the service. They ask another node when one does not answer."""
+
+    def __init__(self, nodes, world):
+        self.nodes, self.world = nodes, world
+        self.reminded, self._lock = set(), threading.Lock()
+
+    def ask(self, method, request, timeout=20):
+        deadline = time.monotonic() + 300
+        while True:
+            try:
+                return getattr(random.choice(self.nodes).workflows, method)(request, timeout=timeout)
+            except grpc.RpcError as error:
+                if error.code() not in PASSING or time.monotonic() > deadline:
+                    raise
+                time.sleep(0.05)
+
+    def tell(self, method, request):
+        """A repetition may come when the order has ended by the first call."""
+        try:
+            self.ask(method, request)
+        except grpc.RpcError as error:
+            if error.code() != grpc.StatusCode.NOT_FOUND:
+                raise
+
+    def wait_for_reminder(self, name):
+        while name not in self.reminded:
+            with self._lock:
+                for line in self.world:
+                    verb, order, _ = line.split(" ")
+                    if verb == "remind":
+                        self.reminded.add(order)
+            time.sleep(0.05)
+
+    def order(self, name, kind):
+        patience, answers, _ = KINDS[kind]
+        cents = 900_000 if kind == "too expensive" else 500
+        order = {"cents": cents, "items": ["tea", "pot"], "patienceMilliseconds": patience}
+        self.ask("StartWorkflow", pb.StartWorkflowRequest(
+            workflow_id=name, workflow_type="BuyOrder", input=json_payload(json.dumps(order)), request_id=name))
+        for answer in answers:
+            if answer is None:
+                # The reminder comes when nobody has answered.
+                self.wait_for_reminder(name)
+            elif answer == "cancel":
+                self.tell("CancelWorkflow", pb.CancelWorkflowRequest(workflow_id=name, reason="changed her mind"))
+            else:
+                self.tell("SignalWorkflow", pb.SignalWorkflowRequest(
+                    workflow_id=name, name="approval", value=json_payload(json.dumps(answer)), request_id="a"))
+        return self.ask("GetWorkflowResult", pb.GetWorkflowResultRequest(workflow_id=name), timeout=120)
+
+
+def kill_nodes(services, nodes, chance, report):
+    for number in range(KILLS):
+        time.sleep(chance.uniform(0.2, 1.5))
+        place = chance.randrange(len(nodes))
+        port = nodes[place].port
+        nodes[place].process.kill()
+        nodes[place].wait()
+        time.sleep(chance.uniform(0, 1))
+        nodes[place] = services.node(port=port).wait_until_running()
+        report(number + 1)
+
+
+def test_orders_are_charged_once(services, tmp_path, capfd):
+    nodes = services.cluster(3)
+    (tmp_path / "world").touch()
+    shop = Shop(nodes, (tmp_path / "world").open())
+    ended, died = [], [0]
+
+    def report(kills):
+        died[0] = kills
+        if kills % 10 == 0:
+            with capfd.disabled():
+                print(f"{kills} kills, {len(ended)} of {ORDERS} orders have ended", flush=True)
+
+    killer = threading.Thread(target=kill_nodes, args=(services, nodes, random.Random(1), report))
+    killer.start()
+    kinds = {f"order-{number}": list(KINDS)[number % len(KINDS)] for number in range(ORDERS)}
+
+    def one(name):
+        # As many orders between any two kills.
+        while died[0] < len(ended) * KILLS // ORDERS:
+            time.sleep(0.02)
+        result = shop.order(name, kinds[name])
+        ended.append(name)
+        return name, result
+
+    try:
+        with ThreadPoolExecutor(60) as pool:
+            results = dict(pool.map(one, kinds))
+    finally:
+        killer.join()
+
+    acts = collections.defaultdict(lambda: collections.defaultdict(set))
+    for line in (tmp_path / "world").read_text().splitlines():
+        verb, order, key = line.split(" ")
+        acts[order][verb].add(key)
+    for name, kind in kinds.items():
+        result, seen = results[name], {verb: len(keys) for verb, keys in acts[name].items()}
+        assert result.status == KINDS[kind][2], (name, kind, result)
+        reminded = {"remind": 1} if kind in ("approved late", "forgotten") else {}
+        if result.status == pb.COMPLETED:
+            assert seen == {"charge": 1, **reminded}, (name, kind, seen)
+            assert json.loads(result.result.data) == ["parcel with tea", "parcel with pot"]
+            assert [len(acts[f"{name}/{item}"]["ship"]) for item in ("tea", "pot")] == [1, 1]
+        elif kind == "too expensive":
+            assert seen == {} and json.loads(result.result.data) == {"cardDeclined": {}}
+        else:
+            assert seen == {"charge": 1, "refund": 1, **reminded}, (name, kind, seen)

@@ -1,0 +1,115 @@
+"""Ordinary Temporal workers while nodes die by kill -9: every order ends with the right result, the effect of each activity is
+there, and no signal is lost or doubled.
+
+RAFTORAL_TEMPORAL_ORDERS and RAFTORAL_TEMPORAL_KILLS make it longer: `make kills-temporal` does 2,000 orders and 20 kills.
+"""
+
+import asyncio
+import functools
+import os
+import random
+import time
+from datetime import timedelta
+
+import pytest
+from temporalio.client import Client
+from temporalio.service import RPCError, RPCStatusCode
+from temporalio.worker import Worker
+
+from faults.test_kill_nine import check_digests
+from support.nodes import PATIENCE
+from support.temporal_workload import Balancer, Order, act, effects
+
+ORDERS = int(os.environ.get("RAFTORAL_TEMPORAL_ORDERS", "150"))
+KILLS = int(os.environ.get("RAFTORAL_TEMPORAL_KILLS", "4"))
+# What a client sees while a leader is chosen.
+PASSING = {RPCStatusCode.UNAVAILABLE, RPCStatusCode.DEADLINE_EXCEEDED, RPCStatusCode.CANCELLED, RPCStatusCode.UNKNOWN}
+
+
+async def persist(call):
+    """Repeats a call that fails because a node has died."""
+    deadline = time.monotonic() + 120
+    while True:
+        try:
+            return await call()
+        except RPCError as error:
+            if error.status not in PASSING or time.monotonic() > deadline:
+                raise
+            await asyncio.sleep(0.05)
+
+
+async def order(client, name):
+    handle = await persist(lambda: client.start_workflow(Order.run, name, id=name, task_queue="orders"))
+    await asyncio.sleep(random.uniform(0, 2))
+    await persist(lambda: handle.signal(Order.approve, "ada"))
+    return await persist(handle.result)
+
+
+async def crowd(address, done):
+    """Large runs push the orders out of the caches, and expire. Returns when the last one has."""
+    client = await Client.connect(address, namespace="brief")
+    for number in range(100_000):
+        if done.is_set():
+            break
+        name = f"large-{number}"
+        start = functools.partial(
+            client.start_workflow, "none", "x" * 1_000_000, id=name, task_queue="none", run_timeout=timedelta(seconds=1)
+        )
+        await persist(start)
+        await asyncio.sleep(0.03)
+    for _ in range(PATIENCE * 5):
+        if (await persist(client.count_workflows)).count == 0:
+            return
+        await asyncio.sleep(0.2)
+    pytest.fail("the large runs do not expire")
+
+
+async def kill_nodes(processes, nodes, flags, chance, done):
+    for _ in range(KILLS):
+        await asyncio.sleep(chance.uniform(0.5, 2.5))
+        place = chance.randrange(len(nodes))
+        nodes[place].process.kill()
+        await asyncio.to_thread(nodes[place].wait)
+        await asyncio.sleep(chance.uniform(0, 2))
+        nodes[place] = processes.node(*flags, port=nodes[place].port)
+        await asyncio.to_thread(nodes[place].wait_until_running)
+    done.set()
+
+
+@pytest.mark.parametrize("flags", [(), ("--memory", "256MiB", "--min-retention", "1s")], ids=["roomy", "crowded"])
+def test_kills_under_temporal_workers(processes, flags):
+    nodes = processes.cluster(3, *flags)
+    if flags:
+        code, out, err = processes.run("namespace", "create", "brief", "--retention", "1s", "--address", nodes[0].address)
+        assert code == 0, out + err
+
+    async def run():
+        balancer = Balancer([node.address for node in nodes])
+        address = await balancer.start()
+        clients = [await Client.connect(address) for _ in range(3)]
+        done = asyncio.Event()
+        killer = asyncio.create_task(kill_nodes(processes, nodes, flags, random.Random(1), done))
+        others = [asyncio.create_task(crowd(address, done))] if flags else []
+        names = [f"order-{number}" for number in range(ORDERS)]
+        limit = asyncio.Semaphore(50)
+
+        async def one(name):
+            async with limit:
+                return await order(random.choice(clients), name)
+
+        workers = [
+            Worker(client, task_queue="orders", workflows=[Order], activities=[act], max_concurrent_activities=50)
+            for client in clients[:2]
+        ]
+        async with workers[0], workers[1]:
+            results = await asyncio.gather(*(one(name) for name in names))
+            await asyncio.gather(killer, *others)
+        balancer.close()
+        return dict(zip(names, results, strict=True))
+
+    results = asyncio.run(run())
+    for name, result in results.items():
+        assert result == [f"{name}/reserve", f"{name}/charge", f"{name}/ship", "ada"], name
+        for step in ("reserve", "charge", "ship"):
+            assert effects[name, step] >= 1, (name, step)
+    check_digests(nodes)

@@ -1,0 +1,1 @@
+"""The manual's tutorials, examples and commands, run as written."""

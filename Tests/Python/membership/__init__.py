@@ -1,0 +1,1 @@
+"""Nodes that found, join and leave a cluster."""

@@ -1,0 +1,1 @@
+"""Imports from Temporal's server, and exports."""

@@ -1,0 +1,359 @@
+"""`raftoral export`, and `raftoral import` from exports, histories and backups."""
+
+import asyncio
+import json
+import re
+import shutil
+import sqlite3
+import uuid
+from contextlib import closing
+
+import export_pb2
+import export_pb2_grpc
+import grpc
+import pytest
+from google.protobuf import json_format
+from temporalio import workflow
+from temporalio.client import WorkflowHistory
+from temporalio.worker import Replayer, UnsandboxedWorkflowRunner
+
+from support.grpc_proxy import Proxy
+from support.nodes import Processes, wait_for
+from support.reference_data import REPOSITORY
+from support.temporal_player import Player, command, payloads
+
+END = command("complete_workflow_execution")
+
+
+class Side:
+    """One namespace of a node."""
+
+    def __init__(self, processes, node, namespace):
+        self.processes, self.node, self.namespace = processes, node, namespace
+        self.flags = ("--address", node.address, "--namespace", namespace, "--output", "json")
+
+    def __getitem__(self, name):
+        return Player(self.node.channel, name, self.namespace, first_request=uuid.uuid4().int)
+
+    def create(self):
+        assert self.processes.run("namespace", "create", self.namespace, "--address", self.node.address)[0] == 0
+        return self
+
+    def run(self, *words, code=0):
+        found, out, err = self.processes.run(*words, *self.flags)
+        assert found == code, out + err
+        return out, err
+
+    def json(self, *words, **options):
+        return json.loads(self.run(*words, **options)[0])
+
+    def take(self, path, *flags, **options):
+        return self.json("import", "--from", path, *flags, **options)
+
+    def lines(self, *flags):
+        return [json.loads(line) for line in self.run("export", "--out", "-", *flags)[0].split("\n")[1:-2]]
+
+    def holds(self, name):
+        outcome = self[name].attempt("SignalWorkflowExecution", workflow_execution={"workflow_id": name}, signal_name="probe")
+        assert getattr(outcome, "code", None) in (None, grpc.StatusCode.UNAVAILABLE), outcome
+        return hasattr(outcome, "code")
+
+    def events(self, name):
+        events, token = [], b""
+        while True:
+            page = self[name].call("GetWorkflowExecutionHistory", execution={"workflow_id": name}, next_page_token=token)
+            events += page.history.events
+            if not (token := page.next_page_token):
+                return events
+
+    def pauses(self, schedule):
+        return self[""].call("DescribeSchedule", schedule_id=schedule).schedule.state.paused
+
+
+@pytest.fixture(scope="module")
+def clusters(program, tmp_path_factory):
+    started = Processes(program, tmp_path_factory.mktemp("clusters"))
+    try:
+        yield [node.wait_until_running() for node in (started.node("--bootstrap"), started.node("--bootstrap"))]
+    finally:
+        started.end_all()
+
+
+@pytest.fixture
+def old(processes, clusters):
+    return Side(processes, clusters[0], f"shop-{uuid.uuid4().hex[:8]}").create()
+
+
+@pytest.fixture
+def new(processes, clusters, old):
+    return Side(processes, clusters[1], old.namespace)
+
+
+def counts(report):
+    return report["running"], report["ended"], report["held"]
+
+
+def add_schedule(side, name):
+    start = {"workflow_id": name, "workflow_type": {"name": name}, "task_queue": {"name": name}}
+    side[name].call("CreateSchedule", schedule_id=name, schedule={"spec": {}, "action": {"start_workflow": start}})
+
+
+@workflow.defn(name="Order")
+class Order:
+    @workflow.run
+    async def run(self) -> None:
+        await asyncio.sleep(0.001)
+
+
+def test_a_folder_has_histories_for_the_replayer_under_safe_names(old, new, tmp_path):
+    names = ["../../order", "-rf", "Ü\x1b[2J" + "x" * 300]
+    for name in names:
+        player = old["queue"]
+        player.run(command("start_timer", timer_id="1", start_to_fire_timeout={"nanos": 1_000_000}), workflow_id=name)
+        player.complete(player.task(), END)
+    assert old.json("export", "--out", "saved")["ended"] == 3
+    files = sorted((tmp_path / "saved/histories").iterdir())
+    assert {file.name[:-42] for file in files} == {"______order", "_rf", "___2J" + "x" * 95}
+    replayer = Replayer(workflows=[Order], workflow_runner=UnsandboxedWorkflowRunner())
+    for file in files:
+        asyncio.run(replayer.replay_workflow(WorkflowHistory.from_json("order", file.read_text())))
+    assert "has an export already" in old.run("export", "--out", "saved", code=1)[1]
+
+    (tmp_path / "saved/export.jsonl").rename(tmp_path / "saved/export.jsonl.part")
+    assert "incomplete export" in new.run("import", "--from", "saved", code=1)[1]
+    old.run("export", "--out", "saved")
+    assert counts(new.take("saved")) == (0, 3, 0)
+    assert [new.events(name) for name in names] == [old.events(name) for name in names]
+
+
+def test_a_copy_has_the_same_histories_and_arrives_held(old, new):
+    old["done"].run(END, input=payloads('}"{\n'))
+    old["large"].start()
+    for size in (500_000, 900_000, 10):
+        old["large"].signal(input=payloads("x" * size))
+    old["busy"].start()
+    old["busy"].task()
+    old["busy"].signal()
+    add_schedule(old, "Nightly")
+    assert old.json("export", "--out", "all.jsonl") == {"running": 2, "ended": 1, "swift": 0, "problems": 0}
+    (line,) = old.lines("--query", "ExecutionStatus = 'Completed'")
+    assert (line["workflowId"], line["workflowType"], line["status"]) == ("done", "Order", "WORKFLOW_EXECUTION_STATUS_COMPLETED")
+
+    assert "no export of a move" in old.run("export", "--finish", "all.jsonl", "--yes", code=1)[1]
+    report = new.take("all.jsonl")
+    assert counts(report) == (0, 1, 2) and "steps may repeat" in str(report["warnings"])
+    assert new.events("done") == old.events("done") and new.events("large") == old.events("large")
+    assert any(event.HasField("workflow_execution_signaled_event_attributes") for event in new.events("busy"))
+    assert new.holds("busy") and new.pauses("Nightly")
+    assert not old.holds("busy") and not old.pauses("Nightly")
+
+
+def test_a_family_moves_after_its_attempt_has_ended_although_the_command_is_killed(old, new, processes, tmp_path):
+    old["parent"].run(command("start_child_workflow_execution", **old["child"].start_request()))
+    old["parent"].complete(old["parent"].task())
+    old["child"].complete(old["child"].task(), old["child"].schedule(retry_policy={"initial_interval": {"nanos": 1_000_000}}))
+    attempt = old["child"].activity_task()
+    old["other"].start()
+    add_schedule(old, "Nightly")
+    query = ("--query", "TaskQueue IN ('child', 'Nightly')")
+    first = processes.launch("export", "--move", "--out", "move.jsonl", *query, *old.flags)
+    wait_for("the command waits", lambda: "waiting: cannot hold workflow 'child'" in first.err.text)
+    first.end()
+    assert old.holds("parent") and not (tmp_path / "move.jsonl").exists()
+    failure = {"application_failure_info": {}}
+    old["child"].call("RespondActivityTaskFailed", task_token=attempt.task_token, failure=failure, last_heartbeat_details=payloads(7))
+    assert old.json("export", "--move", "--out", "move.jsonl", *query)["running"] == 2
+    assert old.holds("child") and old.pauses("Nightly") and not old.holds("other")
+
+    assert counts(new.take("move.jsonl", "--check")) == counts(new.take("move.jsonl")) == (2, 0, 0)
+    assert not new.pauses("Nightly")
+    attempt = new["child"].activity_task()
+    assert (attempt.attempt, attempt.heartbeat_details.payloads[0].data) == (2, b"7")
+    new["child"].call("RespondActivityTaskCompleted", task_token=attempt.task_token)
+    new["child"].complete(new["child"].task(), END)
+    new["parent"].history(having="child_workflow_execution_completed")
+    assert counts(new.take("move.jsonl")) == (0, 0, 0)
+
+    # Another query names another move.
+    assert "holds it" in old.run("export", "--move", "--out", "rest.jsonl", code=1)[1]
+    assert old.json("export", "--undo", "--yes")["running"] == 0
+    assert old.pauses("Nightly") and not old.holds("other")
+    assert old.json("export", "--finish", "move.jsonl", "--yes")["running"] == 2
+    assert [line["workflowId"] for line in old.lines()] == ["other"]
+
+
+def test_a_forced_move_releases_nothing_if_a_run_is_refused_and_can_be_undone(old, new):
+    old["order"].run(old["order"].schedule())
+    old["taken"].start()
+    new.create()["taken"].start()
+    attempt = old["order"].activity_task()
+    add_schedule(old, "Nightly")
+    old.run("export", "--move", "--force", "--out", "move.jsonl")
+    report = new.take("move.jsonl", code=1)
+    assert report["outcome"] == "stopped" and report["problems"][0]["workflow_id"] == "taken" and new.holds("order")
+    assert new.take("move.jsonl", "--undo", "--yes")["outcome"] == "undone"
+    assert "--yes" in old.run("export", "--undo", code=1)[1] and old.holds("order")
+    assert old.json("export", "--undo", "--yes")["running"] == 2
+    old["order"].call("RespondActivityTaskCompleted", task_token=attempt.task_token)
+    assert not old.pauses("Nightly")
+
+
+@pytest.mark.parametrize("rehearsal", [(), ("--move",)])
+def test_a_move_stops_at_the_released_copy_of_a_rehearsal(old, new, tmp_path, rehearsal):
+    old["order"].start()
+    old.run("export", *rehearsal, "--out", "move.jsonl")
+    new.take("move.jsonl")
+    if not rehearsal:
+        new.run("import", "--held", "release", "--yes")
+    old.run("export", "--undo", "--yes")
+    (tmp_path / "move.jsonl").unlink()
+    old["order"].signal()
+    old.run("export", "--move", "--out", "move.jsonl")
+    for flags in (["--check"], [], []):
+        assert "delete the copy" in new.take("move.jsonl", *flags, code=1)["problems"][0]["message"]
+    new["order"].call("DeleteWorkflowExecution", workflow_execution={"workflow_id": "order"})
+    wait_for("the import succeeds", lambda: new.processes.run("import", "--from", "move.jsonl", *new.flags)[0] == 0)
+    assert any(event.HasField("workflow_execution_signaled_event_attributes") for event in new.events("order"))
+    assert counts(new.take("move.jsonl")) == counts(new.take("move.jsonl")) == (0, 0, 0)
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_move_stops_at_an_expired_child_that_its_parent_waits_for(old, new, processes, tmp_path, order):
+    old["parent"].run(command("start_child_workflow_execution", **old["child"].start_request()))
+    old["parent"].complete(old["parent"].task())
+    task = old["child"].task()
+    export = processes.launch("export", "--move", "--out", "move.jsonl", *old.flags)
+    wait_for("the command waits", lambda: "waiting: cannot hold workflow 'child'" in export.err.text)
+    old["child"].complete(task, END)
+    assert export.wait() == 0
+    first, parent, child, last = (tmp_path / "move.jsonl").read_text().splitlines(keepends=True)
+    child = re.sub(r'(?<=eventTime":")\d{4}', lambda year: str(int(year[0]) - 4), child)
+    (tmp_path / "move.jsonl").write_text("".join([first, *[parent, child][::order], last]))
+    new[""].call("RegisterNamespace", workflow_execution_retention_period={"seconds": 86400})
+    (problem,) = new.take("move.jsonl", code=1)["problems"]
+    assert problem["workflow_id"] == "child" and "before the retention" in problem["message"] and new.holds("parent")
+    new.take("move.jsonl", "--undo", "--yes")
+    old.run("export", "--undo", "--yes")
+    old["parent"].history(having="child_workflow_execution_completed")
+    old.run("export", "--move", "--out", "again.jsonl")
+    wait_for("the import succeeds", lambda: processes.run("import", "--from", "again.jsonl", *new.flags)[0] == 0)
+    new["parent"].history(having="child_workflow_execution_completed")
+
+
+def test_undoing_a_copy_leaves_the_schedules_of_an_earlier_one(old, new, processes):
+    old["order"].start()
+    add_schedule(old, "Nightly")
+    old.run("export", "--out", "all.jsonl")
+    new.take("all.jsonl")
+    with Proxy(new.node.address, lambda call: call.fail(grpc.StatusCode.INTERNAL) if call.method == "ImportRuns" else None) as proxy:
+        assert processes.run("import", "--from", "all.jsonl", "--workflow-id", "order", *new.flags, "--address", proxy.address)[0] == 1
+    assert new.take("all.jsonl", "--undo", "--yes")["outcome"] == "undone" and new.pauses("Nightly")
+
+
+def test_a_deleted_workflow_returns_from_a_backup_and_the_others_stay(old, processes, tmp_path):
+    for name in ("o'clock", "other", "gone"):
+        old[name].run()
+    assert processes.run("backup", "--out", "backup", "--address", old.node.address)[0] == 0
+    saved, before = (tmp_path / "backup").read_bytes(), old.events("o'clock")
+    for name in ("o'clock", "gone"):
+        old[name].call("DeleteWorkflowExecution", workflow_execution={"workflow_id": name})
+    old["other"].signal()
+    later = old.events("other")
+    assert "invalid query" in old.run("import", "--from", "backup", "--query", "Colour ==", code=1)[1]
+    assert "no namespace 'none'" in old.run("import", "--from", "backup", "--from-namespace", "none", code=1)[1]
+    assert old.take("backup", "--workflow-id", "none", code=1)["problems"][0]["kind"] == "missing"
+    assert counts(old.take("backup", "--workflow-id", "o'clock")) == (0, 0, 1)
+    assert old.holds("o'clock") and (old.events("o'clock"), old.events("other")) == (before, later)
+    assert [line["workflowId"] for line in old.lines()] == ["other", "o'clock"]
+    old.run("import", "--held", "release", "--workflow-id", "o'clock", "--yes")
+    old["o'clock"].signal()
+    old["o'clock"].complete(old["o'clock"].task(), END)
+    assert [file.read_bytes() == saved for file in tmp_path.glob("backup*")] == [True]
+
+
+@pytest.mark.parametrize("backup", sorted(REPOSITORY.glob("Tests/Releases/*/backup.sqlite")), ids=lambda path: path.parent.name)
+def test_backups_of_all_releases(old, backup, tmp_path, monkeypatch):
+    (tmp_path / "work").mkdir()
+    monkeypatch.setenv("TMPDIR", str(tmp_path / "work"))
+    copy = shutil.copy(backup, tmp_path)
+    # Release 0.1.0 had only Swift workflows, without histories.
+    is_first = backup.parent.name == "8b00aee"
+    report = old.take(copy, "--from-namespace", "default", code=int(is_first))
+    assert "Swift workflows" in str(report["warnings"])
+    assert (tmp_path / backup.name).read_bytes() == backup.read_bytes() and not any((tmp_path / "work").iterdir())
+    if not is_first:
+        with closing(sqlite3.connect(copy)) as database:
+            ended = {run for (run,) in database.execute("SELECT run_id FROM executions WHERE status != 'Running'")}
+            assert ended == {line["runId"] for line in old.lines("--query", "ExecutionStatus != 'Running'")}
+            assert report["held"] > 0
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_a_history_alone_as_people_save_it(old, new, tmp_path, encoding):
+    player = old["größe"]
+    player.run()
+    run = player.call("ResetWorkflowExecution", workflow_execution=player.execution, workflow_task_finish_event_id=4).run_id
+    text = json_format.MessageToJson(player.history().history, ensure_ascii=False)
+    (tmp_path / "history.json").write_text(text + "\n\n", encoding=encoding, newline="\r\n")
+    assert "namespace create" in new.take("history.json", code=1)["problems"][0]["message"]
+    assert counts(new.create().take("history.json")) == (0, 0, 1)
+    assert new["größe"].history(run_id=run).history == player.history().history
+
+
+def test_damaged_files_are_refused_with_their_cause(old, new, tmp_path):
+    for name in "ab":
+        old[name].run(END)
+    first, a, b, last = old.run("export", "--out", "-")[0].encode().splitlines(keepends=True)
+    assert "an --out that can be written" in old.run("export", "--out", "none/runs.jsonl", code=1)[1]
+    new.create()
+    for content, cause in [
+        (first + a + b, "lacks its last line"),
+        (first + a + b[:100], "line 3: the object does not end"),
+        (first + a + last, "1 of 2 runs"),
+        (first.replace(b'"format":1', b'"format":2') + a + b + last, "format 2"),
+        (2 * (first + a + b + last), "line 5: a second export"),
+        (b"", "is empty"),
+        (b"\x1f\x8b\x08", "compressed"),
+        (b"[" + a + b"]", "out of the array"),
+        (b"SQLite format 3\0" + bytes(5000), "Copy it again"),
+        (b'{"historyFile": "../runs.jsonl"}', "must be the name of a file"),
+        (a.replace(b'"eventId":"2"', b'"eventId":"7"'), "event 2: "),
+    ]:
+        (tmp_path / "runs.jsonl").write_bytes(content)
+        assert cause in "".join(new.run("import", "--from", "runs.jsonl", code=1))
+    assert new.lines() == []
+    (tmp_path / "runs.jsonl").write_bytes(a.replace(b'"eventTime"', b'"time"') + b)
+    report = new.take(".", code=1)
+    assert report["ended"] == 1 and report["problems"][0]["workflow_id"] == "a"
+    assert 'runs.jsonl, line 1: history.events: unknown field "time"' in report["problems"][0]["message"]
+    (tmp_path / "/".join("123456789")).mkdir(parents=True)
+    assert "too deep" in new.run("import", "--from", ".", "--check", code=1)[1]
+
+
+def test_a_run_whose_heartbeats_exceed_a_page_is_not_held(old):
+    player = old["order"]
+    player.run(player.schedule("a"), player.schedule("b"))
+    for _ in "ab":
+        player.call("RecordActivityTaskHeartbeat", task_token=player.activity_task().task_token, details=payloads("x" * 1_600_000))
+    assert "exceed 3145728 bytes" in old.run("export", "--move", "--force", "--out", "move.jsonl", code=1)[1]
+    assert not old.holds("order")
+
+
+def test_a_page_token_reads_no_run_of_another_namespace(old):
+    old["order"].start(input=payloads("x" * 800_000))
+    read = export_pb2_grpc.ExportServiceStub(old.node.channel).ExportRuns
+    first = read(export_pb2.ExportRunsRequest(namespace=old.namespace))
+    assert first.is_cut
+    for namespace, count in ((old.namespace, 1), ("default", 0)):
+        assert len(read(export_pb2.ExportRunsRequest(namespace=namespace, page_token=first.next_page_token)).runs) == count
+
+
+def test_a_family_with_a_running_swift_workflow_stays(old):
+    old.run("workflow", "start", "--type", "fibonacci", "--input", '{"n": 1}', "--id", "swift", "--wait")
+    queue = old["swift"].describe().execution_config.task_queue
+    child = {"workflow_type": {"name": "fibonacci"}, "input": payloads({"n": 1}), "cron_schedule": "0 0 29 2 *"}
+    old["order"].run(command("start_child_workflow_execution", workflow_id="child", task_queue=queue, **child))
+    old["order"].history(having="child_workflow_execution_started")
+    assert old.json("export", "--out", "all.jsonl") == {"running": 1, "ended": 1, "swift": 1, "problems": 0}
+    assert "its family cannot leave" in old.run("export", "--move", "--out", "move.jsonl", code=1)[1]
+    assert not old.holds("order")

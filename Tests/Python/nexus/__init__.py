@@ -1,0 +1,1 @@
+"""Nexus operations, callbacks and calls to URLs."""

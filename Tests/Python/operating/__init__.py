@@ -1,0 +1,1 @@
+"""Nodes in production: packages, Compose, Helm, systemd, metrics and logs."""

@@ -1,0 +1,1 @@
+"""gRPC, HTTP, protobuf and JSON, against other implementations."""

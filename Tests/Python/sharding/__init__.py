@@ -1,0 +1,1 @@
+"""Clusters with several workflow groups, and namespaces that move or spread."""

@@ -1,0 +1,1 @@
+"""State stores and logs, on disks that are full, slow or damaged."""

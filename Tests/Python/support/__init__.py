@@ -1,0 +1,1 @@
+"""What tests of many topics use: nodes, clients, proxies and servers. No tests."""

@@ -1,0 +1,1 @@
+"""Temporal's API, against its SDK, its command line and its server."""

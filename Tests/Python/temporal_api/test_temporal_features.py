@@ -1,0 +1,47 @@
+"""Versions, Nexus, URLs, standalone activities, pause, queues and schedules, with real workers: the cases that Temporal's server passes."""
+
+import os
+import subprocess
+import sys
+
+from sharding.groups import entry_node
+from support.nodes import PATIENCE
+from support.reference_data import reference_folder
+
+GROUPS = {"versioning", "nexus", "http", "activities", "pause"}
+# These cases compare durations, which a busy machine spoils. So one that fails gets a second attempt, alone.
+TIMED_GROUPS = {"queues", "schedules"}
+# One task of a case adds to the set `polled` by `|=` while another iterates over it, which Python refuses. With a frozen set, `|=`
+# makes a new one.
+RUNNER = """
+import asyncio, sys
+sys.path.insert(0, sys.argv[1])
+import features
+
+class Test(features.Test):
+    def __init__(self, client):
+        super().__init__(client)
+        self.polled = frozenset()
+
+features.Test = Test
+asyncio.run(features.main(sys.argv[2], sys.argv[3:]))
+"""
+
+
+def test_features(processes):
+    program = reference_folder("temporal") / "features.py"
+    node = entry_node(processes, "--allow-url", "http://127.0.0.1:*", "--min-retention", "1s")
+    listed = subprocess.run([sys.executable, program, "--list"], capture_output=True, text=True, check=True).stdout
+    groups = {name: group for group, name in map(str.split, listed.splitlines()) if group in GROUPS | TIMED_GROUPS}
+    assert len(groups) >= 49
+
+    def failures(*names):
+        done = subprocess.run(
+            [sys.executable, "-B", "-c", RUNNER, program.parent, node.address, *names], env={**os.environ, "PATIENCE": str(PATIENCE)},
+            cwd=processes.directory, capture_output=True, text=True, check=False, timeout=900,
+        )  # fmt: skip
+        failed = {line.split()[2]: line for line in done.stdout.splitlines() if line.startswith("FAIL")}
+        assert done.stdout.splitlines()[-1:] == [f"{len(names) - len(failed)} passed, {len(failed)} failed"], done.stderr[-3000:]
+        return failed
+
+    assert [line for name, line in failures(*groups).items() if groups[name] not in TIMED_GROUPS or failures(name)] == []

@@ -1,0 +1,1 @@
+"""Namespaces, with their quotas and limits."""

@@ -1,0 +1,1 @@
+"""The Makefile, the scripts, and the layout of these tests."""

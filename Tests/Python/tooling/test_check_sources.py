@@ -1,0 +1,76 @@
+"""scripts/checks/check_sources.py and check_imports.py find each kind of mistake in source files."""
+
+import subprocess
+import sys
+
+import pytest
+
+from support.reference_data import REPOSITORY
+
+CLOCK = "Sources/Base/Clock.swift"
+SOUND = {
+    "Sources/Raftoral/PublicNames.swift": "public typealias Clock = RaftoralBase.Clock\n",
+    CLOCK: "// Time.\npublic struct Clock {\n    public func wait(\n        for time: Int\n    ) {}\n    func tick() {}\n}\n",
+    "docs/public-api.txt": "Clock: func wait(for time: Int)\nClock: struct Clock\nClock: typealias Clock\n",
+    "scripts/run.sh": "true\n",
+    "Makefile": "scripts/run.sh\n",
+}
+
+
+def check(folder, files, script="check_sources.py"):
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+    done = subprocess.run(
+        [sys.executable, REPOSITORY / "scripts/checks" / script, folder], capture_output=True, text=True, check=False
+    )
+    return done.returncode, done.stderr
+
+
+def test_sound_sources_pass(tmp_path):
+    assert check(tmp_path, SOUND) == (0, "")
+
+
+def test_the_type_of_a_public_property_is_public_api(tmp_path):
+    types = "public enum Hand {\n    case hour\n}\npublic enum Gear {\n    case small\n}\n"
+    _, printed = check(tmp_path, SOUND | {CLOCK: SOUND[CLOCK].replace("func tick() {}", "public var hands: [Hand] { [] }") + types})
+    assert "'Clock: var hands: [Hand]' is new" in printed and "'Hand: case hour' is new" in printed and "Gear" not in printed
+
+
+@pytest.mark.parametrize(
+    ("name", "old", "new", "message"),
+    [
+        (CLOCK, "// Time.", "\n" * 494, "501 lines"),
+        (CLOCK, "Time.", "Time goes on.", "Clock.swift:1: 'goes on'"),
+        (CLOCK, "tick", "letGo", "Clock.swift:6: 'letGo'"),
+        (CLOCK, "func tick", "public func tick", "'Clock: func tick()' is new"),
+        (CLOCK, "Int", "Double", "'Clock: func wait(for time: Int)' is gone"),
+        ("Sources/Base/Watch.swift", "", "struct Watch {\n    func tick() {}\n}\n", "Watch.swift: no other file uses"),
+        ("Sources/Base/Empty.swift", "", "// Nothing.\n", "Empty.swift: no other file uses"),
+        ("Makefile", "run.sh", "", "run.sh: no other file names"),
+        (CLOCK, "tick() {}", 'tick() { print("Mend it.") }', "Clock.swift:6: 'Mend' is a retired term: write 'fix'"),
+        ("Sources/Page/files/run.js", "", '/** A\n tab. */\ntab("Time line");', "run.js:3: 'Time line'"),
+    ],
+    ids=["long", "word", "name", "new API", "changed API", "unused type", "empty file", "unused script", "message", "web UI"],
+)
+def test_a_mistake_is_named(tmp_path, name, old, new, message):
+    code, printed = check(tmp_path, SOUND | {name: SOUND.get(name, "").replace(old, new)})
+    assert code == 1 and message in printed
+
+
+@pytest.mark.parametrize(
+    ("code", "message"),
+    [
+        ("import RaftoralBase\nimport RaftoralRaft\n", ""),
+        ("import RaftoralRaft\n@_spi(Injected) import RaftoralEngine\n", "A.swift:2: Cluster may not import Engine"),
+        ("", "no file of Cluster imports Raft"),
+        ("import RaftoralRaft\nuv_run(loop)\n", "outside of Reactor"),
+        ("import RaftoralRaft\ntry! open()\n", "'try!' traps"),
+        ("import RaftoralRaft\ncommand._dumpHelp()\n", "'._dumpHelp' is underscored"),
+        ("import RaftoralRaft\nlogger.info(line)\n", "passes the rate limit"),
+    ],
+)
+def test_imports_and_calls_follow_the_rules(tmp_path, code, message):
+    files = {"Package.swift": 'let imports: KeyValuePairs = [\n    "Cluster":\n        "Raft",\n]\n', "Sources/Cluster/A.swift": code}
+    status, printed = check(tmp_path, files, "check_imports.py")
+    assert status == bool(message) and message in printed

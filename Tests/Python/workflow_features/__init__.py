@@ -1,0 +1,1 @@
+"""Activities, schedules, batch jobs, repairs, retention and worker versions."""

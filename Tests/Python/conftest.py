@@ -14,6 +14,12 @@ REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 GO_PACKAGES = pathlib.Path("/usr/share/gocode")
 generated = None
 
+# A failed assertion in these helpers shows its values, as in a test.
+pytest.register_assert_rewrite(
+    "compatibility.stored_swift", "faults.order_clients", "faults.workflow_load", "migration.export_sides", "migration.importer",
+    "nexus.http_scenes", "nexus.operation_scenes", "storage.data_files", "support.digests",
+)  # fmt: skip
+
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "long: takes half a minute or more, so its file starts early")
@@ -119,6 +125,45 @@ def move(processes, both_sides):
     made = Move(processes, *both_sides, f"shop-{uuid.uuid4().hex[:8]}")
     yield made.register()
     made.close()
+
+
+@pytest.fixture(scope="module")
+def certs(tmp_path_factory):
+    from access.certificates import make_certificates
+
+    return make_certificates(tmp_path_factory.mktemp("certs"), CLIENT="ada")
+
+
+@pytest.fixture(scope="module")
+def expired(certs, tmp_path_factory):
+    from access.certificates import make_expired
+
+    return make_expired(certs, tmp_path_factory.mktemp("expired"))
+
+
+@pytest.fixture
+def disks(tmp_path):
+    """Makes small disks that go with the test."""
+    from storage.small_disks import SmallDisk
+
+    opened = []
+
+    def make(megabytes=24):
+        disk = SmallDisk(tmp_path / f"disk-{len(opened)}", megabytes)
+        opened.append(disk)
+        return disk
+
+    yield make
+    for disk in opened:
+        disk.close()
+
+
+@pytest.fixture
+def bucket(tmp_path):
+    """The folder and the key that `ARCHIVE` of backups/folder_archive.py names."""
+    (tmp_path / "key").write_text("ab" * 32 + "\n")
+    (tmp_path / "bucket").mkdir()
+    return tmp_path / "bucket"
 
 
 @pytest.fixture(scope="session")

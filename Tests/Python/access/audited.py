@@ -5,7 +5,7 @@ import itertools
 import json
 
 from access.tenant_sweep import Tenant
-from access.test_http_access import access_flags, bearer
+from access.tokens import access_flags, bearer
 from support.http_client import PUT, call
 from support.nodes import wait_for
 from support.temporal_player import Player

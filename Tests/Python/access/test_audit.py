@@ -15,9 +15,10 @@ from temporalio.api.enums.v1 import EventType
 from access.audited import Trail, await_level, caller, flags, parse, player
 from access.jwt_issuer import Issuer, Key, code, key_set
 from access.tenant_sweep import ID, Tenant, all_methods, fill
-from access.test_http_access import bearer, lines, logged
+from access.tokens import bearer
 from nexus.nexus_player import NexusPlayer
 from support.http_client import NAMESPACE, PUT, Raw, head, send
+from support.json_log import lines, logged
 from support.nodes import PATIENCE, Processes, failure, json_payload, leader_and_followers, wait_for
 from support.public_api import REPOSITORY, new
 from support.temporal_player import Player, command, payloads

@@ -9,9 +9,10 @@ import pytest
 import raftoral_pb2 as pb
 
 from access.audited import await_level, caller, flags, parse, put
-from access.test_http_access import bearer, lines
+from access.tokens import bearer
 from support.http2_frames import END_HEADERS, END_STREAM, HEADERS, Peer, frame, request
 from support.http_client import metric
+from support.json_log import lines
 from support.nodes import PATIENCE, Output, wait_for
 
 

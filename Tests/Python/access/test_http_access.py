@@ -1,6 +1,5 @@
 """Who may call over HTTP: other websites, tokens, certificates; and what the log and the metrics say of callers."""
 
-import hashlib
 import json
 import subprocess
 
@@ -8,32 +7,11 @@ import grpc
 import pytest
 import raftoral_pb2 as pb
 
-from access.test_security import make_certificates, server_flags
+from access.certificates import make_certificates, server_flags
+from access.tokens import ROLES, access_flags, bearer
 from support.http_client import GET, NAMESPACE, PUT, START, Raw, call, handled, head, metric, send
-from support.nodes import PATIENCE, Processes, failure, wait_for
-
-ROLES = {"board": "reader", "deploy": "operator", "shop": "operator:shop", "root": "admin"}
-
-
-def access_flags(folder):
-    digest = lambda name: hashlib.sha256(f"secret-of-{name}".encode()).hexdigest()
-    lines = [f"token {name} sha256:{digest(name)} {role}" for name, role in ROLES.items()]
-    (folder / "access").write_text("\n".join([*lines, "cert ada operator"]))
-    (folder / "token").write_text("a-token-of-the-cluster")
-    return ["--access-file", folder / "access", "--cluster-token-file", folder / "token", "--log-format", "json"]
-
-
-def bearer(name):
-    return {"authorization": f"Bearer secret-of-{name}"}
-
-
-def lines(node, message, **fields):
-    found = [json.loads(line) for line in node.err.text.split("\n")[:-1]]
-    return [line for line in found if line["message"] == message and fields.items() <= line.items()]
-
-
-def logged(node, message, **fields):
-    wait_for(f"'{message}' with {fields} in the log", lambda: lines(node, message, **fields))
+from support.json_log import lines, logged
+from support.nodes import PATIENCE, Processes, failure
 
 
 @pytest.fixture(scope="module")

@@ -2,7 +2,6 @@
 
 import hashlib
 import os
-import pathlib
 import signal
 import socket
 import ssl
@@ -16,49 +15,10 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 
 from sharding.groups import Groups
 from support.nodes import failure, free_port, many_descriptors, wait_for
+from access.certificates import peer_flags, server_flags, make_certificates
+from access.write_probe import put
 
-REPOSITORY = pathlib.Path(__file__).resolve().parents[3]
 PATIENCE = 90
-
-
-def make_certificates(folder, **environment):
-    subprocess.run(
-        [REPOSITORY / "scripts/certs.sh", folder], env={**os.environ, **environment}, check=True, capture_output=True,
-        timeout=PATIENCE,
-    )
-    return pathlib.Path(folder)
-
-
-@pytest.fixture(scope="module")
-def certs(tmp_path_factory):
-    return make_certificates(tmp_path_factory.mktemp("certs"), CLIENT="ada")
-
-
-@pytest.fixture(scope="module")
-def expired(certs, tmp_path_factory):
-    """Certificates of the same CA: one whose time is over, and one whose time has not come."""
-    folder = tmp_path_factory.mktemp("expired")
-    run = lambda *command: subprocess.run(command, check=True, capture_output=True, timeout=PATIENCE, cwd=folder)
-    run("openssl", "req", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=old", "-keyout", "old.key", "-out", "old.csr")
-    (folder / "ca.cnf").write_text(
-        "[ca]\ndefault_ca=c\n[c]\ndatabase=index\nnew_certs_dir=.\ndefault_md=sha256\npolicy=p\nrand_serial=yes\n"
-        "[p]\ncommonName=supplied\n"
-    )
-    for name, first, last in (("old", "20200101000000Z", "20210101000000Z"), ("early", "20900101000000Z", "20910101000000Z")):
-        (folder / "index").write_text("")
-        run(
-            "openssl", "ca", "-batch", "-config", "ca.cnf", "-cert", certs / "ca.pem", "-keyfile", certs / "ca.key",
-            "-startdate", first, "-enddate", last, "-in", "old.csr", "-out", f"{name}.pem", "-notext",
-        )
-    return folder
-
-
-def server_flags(certs):
-    return ["--tls-cert", certs / "node.pem", "--tls-key", certs / "node.key", "--tls-ca", certs / "ca.pem"]
-
-
-def peer_flags(certs):
-    return ["--peer-tls-cert", certs / "peer.pem", "--peer-tls-key", certs / "peer.key", "--peer-tls-ca", certs / "peer-ca.pem"]
 
 
 def channel(node, ca, certificate=None, options=()):
@@ -68,10 +28,6 @@ def channel(node, ca, certificate=None, options=()):
         certificate_chain=certificate and certificate.read_bytes(),
     )
     return grpc.secure_channel(node.address, credentials, options=list(options))
-
-
-def put(open_channel, key="k", **more):
-    return rpc.VariableServiceStub(open_channel).Put(pb.PutRequest(key=key, value=b"1"), timeout=PATIENCE, **more)
 
 
 def start(processes, *flags, port=None):

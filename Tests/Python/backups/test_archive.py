@@ -10,11 +10,11 @@ from contextlib import closing
 
 import pytest
 
-from backups.test_backup import get, put
-from storage.test_store_damage import crc32c
+from storage.checksums import crc32c
 from support.many_runs import LoadedNode
 from support.nodes import Processes, free_port, wait_for
 from support.temporal_player import Player, command
+from support.variables import get, put
 
 OLD_KEY, NEW_KEY = "1f" * 32, "2e" * 32
 FINISH = command("complete_workflow_execution")

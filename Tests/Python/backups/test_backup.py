@@ -11,15 +11,7 @@ import raftoral_pb2 as pb
 
 from support.many_runs import LoadedNode
 from support.nodes import fibonacci, free_port, json_payload, leader_and_followers, wait_for, wait_for_voters
-
-
-def put(node, key, value, request=None):
-    request = pb.PutRequest(key=key, value=value.encode(), request_id=request or f"{key}={value}")
-    return node.variables.Put(request, timeout=60).revision
-
-
-def get(node, key):
-    return node.variables.Get(pb.GetRequest(key=key), timeout=60)
+from support.variables import get, put
 
 
 def start(node, workflow, n, delay):

@@ -11,14 +11,13 @@ import time
 import grpc
 import pytest
 
+from backups.cold_runs import EXPORT, FINISH, count, lines, wait_until_exported
 from backups.object_stores import REGION, FaultyProxy, Moto, with_variables
-from storage.test_store_damage import PAGE, crc32c
+from storage.checksums import PAGE, crc32c
 from support.many_runs import LoadedNode
 from support.nodes import leader_and_followers, wait_for, wait_for_voters
 from support.temporal_player import Player, command, payloads
 
-FINISH = command("complete_workflow_execution", result=payloads("done"))
-EXPORT = ("namespace", "update", "default", "--retention", "1s", "--export", "on")
 SETTINGS = {"workflow_execution_retention_ttl": {"seconds": 1}, "history_archival_state": "ARCHIVAL_STATE_ENABLED"}
 NOT_FOUND, UNAVAILABLE = grpc.StatusCode.NOT_FOUND, grpc.StatusCode.UNAVAILABLE
 # More than one page. `make release-check` has more runs, and requires a rate.
@@ -40,20 +39,8 @@ def code(player, name=None, **fields):
     return getattr(outcome, "code", None)
 
 
-def count(player):
-    return player.call("CountWorkflowExecutions").count
-
-
-def wait_until_exported(player):
-    wait_for("the runs have left the nodes", lambda: count(player) == 0)
-
-
 def status(processes, node):
     return " ".join(processes.run("status", "--address", node.address)[1].split())
-
-
-def lines(cold):
-    return [json.loads(path.read_text()) for path in cold.glob("runs/*/*/*.jsonl")]
 
 
 def events(player, method, run_id):

@@ -5,11 +5,8 @@ import re
 import pytest
 import raftoral_pb2 as pb
 
+from storage.data_files import data
 from support.nodes import fibonacci, free_port, json_payload, leader_and_followers, wait_for, wait_for_voters
-
-
-def data(node):
-    return f"raftoral-data/127.0.0.1-{node.port}"
 
 
 def start(node, workflow, n, delay):

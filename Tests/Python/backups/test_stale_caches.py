@@ -7,42 +7,14 @@ import asyncio
 import os
 import shutil
 import sys
-from datetime import timedelta
 
 import pytest
-from temporalio import workflow
 from temporalio.api.workflowservice.v1 import ResetStickyTaskQueueRequest
 from temporalio.client import Client
-from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
-
-@workflow.defn
-class Collect:
-    def __init__(self):
-        self.values = []
-
-    @workflow.run
-    async def run(self):
-        await workflow.wait_condition(lambda: "end" in self.values)
-        return self.values
-
-    @workflow.signal
-    def add(self, value: str):
-        self.values.append(value)
-
-    @workflow.query
-    def seen(self):
-        return self.values
-
-
-async def work(address):
-    # Only their instance keys tell the workers apart.
-    client = await Client.connect(address, identity="same")
-    await Worker(client, task_queue="q", workflows=[Collect], workflow_runner=UnsandboxedWorkflowRunner(), debug_mode=True).run()
-
-
-async def seen(run):
-    return await run.query("seen", rpc_timeout=timedelta(seconds=120))
+from backups import collector
+from backups.collector import seen
+from support.nodes import Program, leader_and_followers, wait_for_voters
 
 
 async def spread(client, run, known, values):
@@ -57,14 +29,12 @@ async def spread(client, run, known, values):
 
 @pytest.mark.parametrize("way", ["restore", "recover"])
 def test_results_and_queries_follow_from_the_history(processes, tmp_path, way):
-    from support.nodes import Program, leader_and_followers, wait_for_voters
-
     def command(*flags):
         code, out, err = processes.run(*flags)
         assert code == 0, out + err
 
     node = processes.node("--bootstrap", "--data-dir", "old").wait_until_running()
-    worker = os.environ.get("RAFTORAL_COLLECTOR", "").split() or [sys.executable, __file__]
+    worker = os.environ.get("RAFTORAL_COLLECTOR", "").split() or [sys.executable, collector.__file__]
     processes.started += [Program([*worker, node.address], tmp_path) for _ in range(3)]
 
     def keep_state():
@@ -103,7 +73,3 @@ def test_results_and_queries_follow_from_the_history(processes, tmp_path, way):
             assert not any(event.HasField("workflow_task_failed_event_attributes") for event in (await run.fetch_history()).events)
 
     asyncio.run(asyncio.wait_for(main(), 400))
-
-
-if __name__ == "__main__":
-    asyncio.run(work(sys.argv[1]))

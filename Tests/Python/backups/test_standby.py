@@ -12,34 +12,16 @@ import grpc
 import pytest
 from temporalio.client import Client
 
-from access.test_security import make_certificates, server_flags
+from access.certificates import make_certificates, server_flags
+from backups import collector
+from backups.collector import seen
+from backups.folder_archive import ARCHIVE, DOWN
 from backups.standbys import Standby, promote
-from backups.test_stale_caches import __file__ as WORKER
-from backups.test_stale_caches import seen
-from storage.test_disks import SmallDisk
+from storage.small_disks import SmallDisk
+from support.commands import refusal, succeed
 from support.nodes import Program, failure, free_port, wait_for, wait_for_voters
 
-ARCHIVE = ("--archive", "bucket", "--archive-key-file", "key")
-DOWN = "--old-cluster-is-down"
-
-
-@pytest.fixture(autouse=True)
-def bucket(tmp_path):
-    (tmp_path / "key").write_text("ab" * 32 + "\n")
-    (tmp_path / "bucket").mkdir()
-    return tmp_path / "bucket"
-
-
-def succeed(processes, *flags):
-    code, out, err = processes.run(*flags)
-    assert code == 0, out + err
-    return out
-
-
-def refusal(processes, *flags):
-    code, out, err = processes.run(*flags)
-    assert code > 0, out + err
-    return err
+pytestmark = pytest.mark.usefixtures("bucket")
 
 
 def put(processes, node, value):
@@ -67,7 +49,7 @@ class Name:
         self.node, self.writers = node, []
         self.server = await asyncio.start_server(self._forward, "127.0.0.1", 0)
         address = f"127.0.0.1:{self.server.sockets[0].getsockname()[1]}"
-        processes.started.append(Program([sys.executable, WORKER, address], processes.directory))
+        processes.started.append(Program([sys.executable, collector.__file__, address], processes.directory))
         return await (await Client.connect(node.address)).start_workflow("Collect", id="w", task_queue="q")
 
     async def point_at(self, node):

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from manual.test_documented_commands import DOCUMENTS, lines_of_blocks
+from manual.documents import DOCUMENTS, lines_of_blocks
 from support.nodes import Processes
 from support.reference_data import REPOSITORY
 

@@ -8,8 +8,8 @@ import grpc
 import pytest
 import raftoral_pb2 as pb
 
-from access.test_security import certs, failure, server_flags  # noqa: F401, a fixture among them
-from support.nodes import PATIENCE, wait_for
+from access.certificates import server_flags
+from support.nodes import PATIENCE, failure, wait_for
 
 SPELLINGS = {
     "clean": lambda text: text.encode(),
@@ -74,7 +74,7 @@ def test_a_broken_access_file_keeps_the_old_rules_and_is_told(processes, tmp_pat
 
 
 @pytest.mark.parametrize("spelling", [name for name in SPELLINGS if name != "clean"])
-def test_certificates(processes, certs, tmp_path, spelling):  # noqa: F811
+def test_certificates(processes, certs, tmp_path, spelling):
     for name in ("node.pem", "node.key", "ca.pem"):
         save(tmp_path / name, (certs / name).read_text(), spelling)
     node = processes.node("--bootstrap", *server_flags(tmp_path)).wait_until_running()

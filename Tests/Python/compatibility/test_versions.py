@@ -19,14 +19,14 @@ from compatibility import recorded_corrections, recorded_features, recorded_jobs
 from compatibility.recorder import Recorder
 from compatibility.releases import RELEASES, RULES_LEVEL, TEMPORAL_LEVEL, unpack
 from compatibility.replayed_rows import changed_rows, rows_of
-from compatibility.test_compat import Stored, check_requests, check_workflows
+from compatibility.stored_swift import Stored, check_requests, check_workflows
 from compatibility.workflows_in_flight import WorkflowsInFlight
-from faults.test_kill_nine import Load, check_digests, check_results, check_values
-from membership.test_equal_nodes import Site, says
+from faults.workflow_load import Load, check_results, check_values
+from membership.equal_nodes import Site, says
 from sharding.groups import Groups
 from storage import store_checks
-from storage.test_disks import disks  # noqa: F401
-from storage.test_disks import start as start_on
+from storage.small_disks import start as start_on
+from support.digests import check_digests
 from support.nodes import PATIENCE, Processes, leader_and_followers, wait_for, wait_for_voters
 from support.temporal_player import Player, payloads
 
@@ -385,7 +385,7 @@ def test_a_migration_that_is_killed_continues(processes, previous):
     assert histories(runs_in_backup(processes, node)) == histories(before)
 
 
-def test_a_migration_without_disk_space_is_refused_before_it_begins(processes, previous, disks):  # noqa: F811
+def test_a_migration_without_disk_space_is_refused_before_it_begins(processes, previous, disks):
     disk = disks(megabytes=400)
     old = start_on(previous, disk, "--bootstrap").wait_until_running()
     needs_migration(old)

@@ -23,8 +23,8 @@ from temporalio.common import VersioningBehavior, WorkerDeploymentVersion, Workf
 from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.worker import Worker, WorkerDeploymentConfig
 
-from faults.test_kill_nine import check_digests
-from faults.test_temporal_kills import persist
+from faults.node_kills import persist
+from support.digests import check_digests
 from support.nodes import leader_and_followers
 from support.temporal_workload import Balancer
 

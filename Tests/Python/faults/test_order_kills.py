@@ -12,76 +12,12 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import grpc
 import raftoral_pb2 as pb
 
-from support.nodes import json_payload
+from faults.order_clients import KINDS, Shop
 
 ORDERS = int(os.environ.get("RAFTORAL_ORDERS", "200"))
 KILLS = int(os.environ.get("RAFTORAL_ORDER_KILLS", "5"))
-PASSING = {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED}
-HOUR = 3_600_000
-# How long orders wait for each answer, what they are told and when, and how they end.
-KINDS = {
-    "approved": ([HOUR, 0], [True], pb.COMPLETED),
-    "approved late": ([300, HOUR], [None, True], pb.COMPLETED),
-    "forgotten": ([300, 300], [], pb.FAILED),
-    "declined": ([HOUR, 0], [False], pb.FAILED),
-    "cancelled": ([HOUR, 0], ["cancel"], pb.CANCELLED),
-    "too expensive": ([HOUR, 0], [], pb.FAILED),
-}
-
-
-class Shop:
-    """Clients of the service. They ask another node when one does not answer."""
-
-    def __init__(self, nodes, world):
-        self.nodes, self.world = nodes, world
-        self.reminded, self._lock = set(), threading.Lock()
-
-    def ask(self, method, request, timeout=20):
-        deadline = time.monotonic() + 300
-        while True:
-            try:
-                return getattr(random.choice(self.nodes).workflows, method)(request, timeout=timeout)
-            except grpc.RpcError as error:
-                if error.code() not in PASSING or time.monotonic() > deadline:
-                    raise
-                time.sleep(0.05)
-
-    def tell(self, method, request):
-        """A repetition may come when the order has ended by the first call."""
-        try:
-            self.ask(method, request)
-        except grpc.RpcError as error:
-            if error.code() != grpc.StatusCode.NOT_FOUND:
-                raise
-
-    def wait_for_reminder(self, name):
-        while name not in self.reminded:
-            with self._lock:
-                for line in self.world:
-                    verb, order, _ = line.split(" ")
-                    if verb == "remind":
-                        self.reminded.add(order)
-            time.sleep(0.05)
-
-    def order(self, name, kind):
-        patience, answers, _ = KINDS[kind]
-        cents = 900_000 if kind == "too expensive" else 500
-        order = {"cents": cents, "items": ["tea", "pot"], "patienceMilliseconds": patience}
-        self.ask("StartWorkflow", pb.StartWorkflowRequest(
-            workflow_id=name, workflow_type="BuyOrder", input=json_payload(json.dumps(order)), request_id=name))
-        for answer in answers:
-            if answer is None:
-                # The reminder comes when nobody has answered.
-                self.wait_for_reminder(name)
-            elif answer == "cancel":
-                self.tell("CancelWorkflow", pb.CancelWorkflowRequest(workflow_id=name, reason="changed her mind"))
-            else:
-                self.tell("SignalWorkflow", pb.SignalWorkflowRequest(
-                    workflow_id=name, name="approval", value=json_payload(json.dumps(answer)), request_id="a"))
-        return self.ask("GetWorkflowResult", pb.GetWorkflowResultRequest(workflow_id=name), timeout=120)
 
 
 def kill_nodes(services, nodes, chance, report):

@@ -12,8 +12,8 @@ import grpc
 import pytest
 
 from support.nodes import PATIENCE, leader_and_followers, wait_for
+from support.overlaps import most_at_once
 from support.public_api import Caller
-from tenants.test_running_limits import most_at_once
 
 SCHEDULES = int(os.environ.get("RAFTORAL_SCHEDULES", "10"))
 SECONDS = int(os.environ.get("RAFTORAL_SCHEDULE_SECONDS", "12"))

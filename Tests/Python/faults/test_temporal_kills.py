@@ -8,34 +8,18 @@ import asyncio
 import functools
 import os
 import random
-import time
 from datetime import timedelta
 
 import pytest
 from temporalio.client import Client
-from temporalio.service import RPCError, RPCStatusCode
 from temporalio.worker import Worker
 
-from faults.test_kill_nine import check_digests
+from faults.node_kills import kill_nodes, persist
+from support.digests import check_digests
 from support.nodes import PATIENCE
 from support.temporal_workload import Balancer, Order, act, effects
 
 ORDERS = int(os.environ.get("RAFTORAL_TEMPORAL_ORDERS", "150"))
-KILLS = int(os.environ.get("RAFTORAL_TEMPORAL_KILLS", "4"))
-# What a client sees while a leader is chosen.
-PASSING = {RPCStatusCode.UNAVAILABLE, RPCStatusCode.DEADLINE_EXCEEDED, RPCStatusCode.CANCELLED, RPCStatusCode.UNKNOWN}
-
-
-async def persist(call):
-    """Repeats a call that fails because a node has died."""
-    deadline = time.monotonic() + 120
-    while True:
-        try:
-            return await call()
-        except RPCError as error:
-            if error.status not in PASSING or time.monotonic() > deadline:
-                raise
-            await asyncio.sleep(0.05)
 
 
 async def order(client, name):
@@ -62,18 +46,6 @@ async def crowd(address, done):
             return
         await asyncio.sleep(0.2)
     pytest.fail("the large runs do not expire")
-
-
-async def kill_nodes(processes, nodes, flags, chance, done):
-    for _ in range(KILLS):
-        await asyncio.sleep(chance.uniform(0.5, 2.5))
-        place = chance.randrange(len(nodes))
-        nodes[place].process.kill()
-        await asyncio.to_thread(nodes[place].wait)
-        await asyncio.sleep(chance.uniform(0, 2))
-        nodes[place] = processes.node(*flags, port=nodes[place].port)
-        await asyncio.to_thread(nodes[place].wait_until_running)
-    done.set()
 
 
 @pytest.mark.parametrize("flags", [(), ("--memory", "256MiB", "--min-retention", "1s")], ids=["roomy", "crowded"])

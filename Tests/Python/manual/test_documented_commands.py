@@ -7,12 +7,12 @@ import subprocess
 
 import pytest
 
+from manual.documents import DOCUMENTS, lines_of_blocks
 from support.namespaces import Machines
 from support.nodes import Output, wait_for
 from support.reference_data import REPOSITORY
 from tooling.make import make
 
-DOCUMENTS = sorted([*REPOSITORY.glob("*.md"), *(REPOSITORY / "docs").rglob("*.md")])
 MAKEFILE = (REPOSITORY / "Makefile").read_text()
 # The smallest form of the targets that run our programs.
 SMALLEST = {
@@ -85,15 +85,6 @@ def test_programs_and_scripts_that_documents_name_exist(program):
 
 
 # MARK: - The program's own commands
-
-
-def lines_of_blocks(document):
-    """The commands of each fenced block, without comments."""
-    for language, block in re.findall(r"^```(\w*)\n(.*?)^```$", document.read_text(), re.MULTILINE | re.DOTALL):
-        if language not in ("", "sh"):
-            continue
-        lines = re.sub(r"\\\n\s*", "", block).splitlines()
-        yield [re.sub(r"\s+# .*", "", line) for line in lines]
 
 
 def test_flags_of_the_simulator(program):

@@ -7,7 +7,6 @@ import contextlib
 import json
 import os
 import random
-import shutil
 import socket
 import time
 
@@ -15,66 +14,13 @@ import grpc
 import pytest
 import raftoral_pb2 as pb
 
-from access.test_security import certs, server_flags  # noqa: F401, fixtures among them
-from faults.test_kill_nine import Load, check_results, check_values
-from support.nodes import PATIENCE, failure, free_port, leader_and_followers, wait_for
+from access.certificates import server_flags
+from faults.workflow_load import Load, check_results, check_values
+from membership.equal_nodes import Site, says
+from support.nodes import PATIENCE, failure, leader_and_followers, wait_for
 
 STARTS = int(os.environ.get("RAFTORAL_EQUAL_STARTS", "1"))
 LOSSES = int(os.environ.get("RAFTORAL_EQUAL_LOSSES", "2"))
-
-
-class Site:
-    """Five machines, of which --peers names the first three."""
-
-    def __init__(self, processes, *flags):
-        self.processes, self.running = processes, {}
-        self.ports = [free_port() for _ in range(5)]
-        self.flags = ["--bootstrap-expect", 3, "--peers", ",".join(f"127.0.0.1:{port}" for port in self.ports[:3]), *flags]
-
-    @property
-    def nodes(self):
-        return [self.running[place] for place in sorted(self.running)]
-
-    def folder(self, place):
-        return self.processes.directory / f"data-{place}"
-
-    def start(self, place, *flags):
-        self.running[place] = self.processes.node("--data-dir", self.folder(place), *self.flags, *flags, port=self.ports[place])
-        return self.running[place]
-
-    def kill(self, place):
-        node = self.running.pop(place)
-        assert node.is_running, node.err.text
-        node.end()
-
-    def lose(self, place):
-        self.kill(place)
-        shutil.rmtree(self.folder(place))
-
-    def found(self):
-        for place in range(3):
-            self.start(place)
-        return self.settle()
-
-    def settle(self, non_voters=0):
-        """Returns the cluster's id once the running nodes are its only members, and all vote that should."""
-        for node in self.nodes:
-            node.wait_until_running()
-
-        def settled():
-            time.sleep(0.1)
-            seen = [node.status() for node in self.nodes]
-            assert len({status.cluster_id for status in seen}) == 1
-            ids = sorted(status.node_id for status in seen)
-            return all(
-                [m.node_id for m in status.members] == [r.node_id for r in group.replicas] == ids
-                and sum(not r.voter for r in group.replicas) == non_voters
-                and group.leader_node_id
-                for status in seen
-                for group in status.groups
-            ) and seen[0].cluster_id
-
-        return wait_for("the members have settled", settled)
 
 
 def answer(call, request):
@@ -91,11 +37,6 @@ def put(node, key):
 
 def has(node, key):
     return answer(node.variables.Get, pb.GetRequest(key=key)).found
-
-
-def says(node, text):
-    wait_for(f"{node.address} logs '{text}'", lambda: text in node.err.text or not node.is_running)
-    assert node.is_running, node.err.text
 
 
 @pytest.mark.parametrize("seed", range(STARTS))
@@ -259,7 +200,7 @@ def test_empty_nodes_found_no_cluster_over_an_archive(processes, tmp_path):
     assert not list(tmp_path.glob("data-*/founding"))
 
 
-def test_only_nodes_with_the_cluster_token_found_a_cluster_over_tls(processes, tmp_path, certs):  # noqa: F811
+def test_only_nodes_with_the_cluster_token_found_a_cluster_over_tls(processes, tmp_path, certs):
     for name in ("right", "wrong"):
         (tmp_path / name).write_text(name * 8)
     site = Site(processes, *server_flags(certs))

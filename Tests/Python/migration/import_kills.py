@@ -13,9 +13,9 @@ import signal
 import sys
 import time
 
-from faults.test_kill_nine import check_digests
 from migration.import_faults import Faults, Signals
 from migration.moves import Move, source_server
+from support.digests import check_digests
 from support.nodes import PATIENCE, Program, wait_for
 from support.temporal_player import payload
 

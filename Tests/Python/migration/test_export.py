@@ -1,7 +1,6 @@
 """`raftoral export`, and `raftoral import` from exports, histories and backups."""
 
 import asyncio
-import json
 import re
 import shutil
 import sqlite3
@@ -17,57 +16,11 @@ from temporalio import workflow
 from temporalio.client import WorkflowHistory
 from temporalio.worker import Replayer, UnsandboxedWorkflowRunner
 
+from migration.export_sides import END, Side, add_schedule, counts
 from support.grpc_proxy import Proxy
 from support.nodes import Processes, wait_for
 from support.reference_data import REPOSITORY
-from support.temporal_player import Player, command, payloads
-
-END = command("complete_workflow_execution")
-
-
-class Side:
-    """One namespace of a node."""
-
-    def __init__(self, processes, node, namespace):
-        self.processes, self.node, self.namespace = processes, node, namespace
-        self.flags = ("--address", node.address, "--namespace", namespace, "--output", "json")
-
-    def __getitem__(self, name):
-        return Player(self.node.channel, name, self.namespace, first_request=uuid.uuid4().int)
-
-    def create(self):
-        assert self.processes.run("namespace", "create", self.namespace, "--address", self.node.address)[0] == 0
-        return self
-
-    def run(self, *words, code=0):
-        found, out, err = self.processes.run(*words, *self.flags)
-        assert found == code, out + err
-        return out, err
-
-    def json(self, *words, **options):
-        return json.loads(self.run(*words, **options)[0])
-
-    def take(self, path, *flags, **options):
-        return self.json("import", "--from", path, *flags, **options)
-
-    def lines(self, *flags):
-        return [json.loads(line) for line in self.run("export", "--out", "-", *flags)[0].split("\n")[1:-2]]
-
-    def holds(self, name):
-        outcome = self[name].attempt("SignalWorkflowExecution", workflow_execution={"workflow_id": name}, signal_name="probe")
-        assert getattr(outcome, "code", None) in (None, grpc.StatusCode.UNAVAILABLE), outcome
-        return hasattr(outcome, "code")
-
-    def events(self, name):
-        events, token = [], b""
-        while True:
-            page = self[name].call("GetWorkflowExecutionHistory", execution={"workflow_id": name}, next_page_token=token)
-            events += page.history.events
-            if not (token := page.next_page_token):
-                return events
-
-    def pauses(self, schedule):
-        return self[""].call("DescribeSchedule", schedule_id=schedule).schedule.state.paused
+from support.temporal_player import command, payloads
 
 
 @pytest.fixture(scope="module")
@@ -87,15 +40,6 @@ def old(processes, clusters):
 @pytest.fixture
 def new(processes, clusters, old):
     return Side(processes, clusters[1], old.namespace)
-
-
-def counts(report):
-    return report["running"], report["ended"], report["held"]
-
-
-def add_schedule(side, name):
-    start = {"workflow_id": name, "workflow_type": {"name": name}, "task_queue": {"name": name}}
-    side[name].call("CreateSchedule", schedule_id=name, schedule={"spec": {}, "action": {"start_workflow": start}})
 
 
 @workflow.defn(name="Order")

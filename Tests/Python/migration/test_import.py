@@ -6,87 +6,21 @@ import itertools
 import json
 import os
 import subprocess
-import threading
 
 import grpc
 import pytest
 from temporalio import workflow
-from temporalio.api.enums.v1 import WorkflowExecutionStatus
 from temporalio.client import Client
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
+from migration.moved_runs import END, child, finish, is_held, kinds, problems, status
 from migration.moves import Move
-from support.grpc_proxy import Proxy
+from migration.source_hooks import FENCE, damage, is_fence, kill, proxied
 from support.nodes import PATIENCE, wait_for
 from support.temporal_player import LONG, command, payloads
 
-FENCE = "TerminateWorkflowExecution"
-END = command("complete_workflow_execution", result=payloads("done"))
 CONTINUE = command("continue_as_new_workflow_execution", workflow_run_timeout=LONG)
 POLICIES = ["terminate", "request_cancel", "abandon"]
-
-
-def child(name, policy="terminate"):
-    fields = {"workflow_type": {"name": "Child"}, "task_queue": {"name": name}, "workflow_task_timeout": {"seconds": 120}}
-    policy = f"PARENT_CLOSE_POLICY_{policy.upper()}"
-    return command("start_child_workflow_execution", workflow_id=name, parent_close_policy=policy, **fields)
-
-
-def status(player, **run):
-    return WorkflowExecutionStatus.Name(player.describe(**run).workflow_execution_info.status).split("STATUS_")[1].lower()
-
-
-def kinds(player):
-    return [event.WhichOneof("attributes").removesuffix("_event_attributes") for event in player.history().history.events]
-
-
-def problems(report):
-    return sorted((problem["kind"], problem["workflow_id"]) for problem in report["problems"])
-
-
-def is_held(player):
-    answer = player.attempt("SignalWorkflowExecution", workflow_execution=player.execution, signal_name="held?")
-    return getattr(answer, "code", None) == grpc.StatusCode.UNAVAILABLE
-
-
-def finish(player, *commands):
-    player.complete(player.task(), *commands or [END])
-
-
-def is_fence(call, name="order"):
-    return call.method == FENCE and call.request.workflow_execution.workflow_id == name
-
-
-@contextlib.contextmanager
-def proxied(move, hook=lambda call: None):
-    """The command sees no pollers, so it does not spend 2 s on the players. `proxy.inner` is the hook."""
-
-    def hide_pollers(call):
-        return call.response() if call.method == "DescribeTaskQueue" else proxy.inner(call)
-
-    with Proxy(move.source, hide_pollers) as proxy:
-        move.source, proxy.inner = proxy.address, hook
-        yield proxy
-
-
-def kill(move, proxy, is_last):
-    """Kills the command when the source has served the chosen call. Returns false if the command has finished before."""
-    launched, before = threading.Event(), proxy.inner
-
-    def hook(call):
-        before(call)
-        if is_last(call):
-            call.begin().exception()
-            launched.wait(PATIENCE)
-            program.process.kill()
-            call.fail(grpc.StatusCode.UNAVAILABLE)
-
-    proxy.inner = hook
-    program = move.launch("--yes")
-    launched.set()
-    code, proxy.inner = program.wait(), before
-    assert code in (0, -9), program.out.text + program.err.text
-    return code != 0
 
 
 def test_neither_a_check_nor_an_unanswered_question_changes_anything(move):
@@ -118,14 +52,6 @@ def test_the_answer_yes_begins_the_move(move):
 def test_a_cluster_is_not_its_own_source(move):
     move.source = move.target
     assert "is a Raftoral node" in move.run("--yes", code=1).err.text
-
-
-def damage(call, name):
-    if call.method == "GetWorkflowExecutionHistory" and call.request.execution.workflow_id == name:
-        page = call.forward()
-        page.history.events[1].event_id = 77
-        return page
-    return None
 
 
 def test_one_run_that_cannot_come_prevents_every_termination(move):

@@ -4,9 +4,12 @@ import json
 
 import grpc
 import pytest
+from temporalio.api.enums.v1 import IndexedValueType
 
-from migration.test_import import END, FENCE, child, damage, finish, is_fence, is_held, kill, kinds, problems, proxied, status
-from migration.test_import_source import GO, KEYWORD, create_schedule, schedule, stop_before_the_release
+from migration.held_import import GO, stop_before_the_release
+from migration.moved_runs import END, child, finish, is_held, kinds, problems, status
+from migration.moved_schedules import create_schedule, schedule
+from migration.source_hooks import FENCE, damage, is_fence, kill, proxied
 from support.grpc_proxy import Proxy
 from support.nodes import wait_for
 from support.temporal_player import payload
@@ -129,13 +132,13 @@ def test_an_expired_child_that_its_parent_waits_for_stops_the_import(move):
 
 def test_a_repetition_brings_new_schedules_and_leaves_what_was_changed_here(move):
     there, here = move.there("new"), move.here()
-    there.call("AddSearchAttributes", search_attributes={"Removed": KEYWORD})
+    there.call("AddSearchAttributes", search_attributes={"Removed": IndexedValueType.INDEXED_VALUE_TYPE_KEYWORD})
     create_schedule(move.there("deleted"))
     move.run(*GO)
     here.call("DeleteSchedule", schedule_id="deleted")
     here.call("RemoveSearchAttributes", search_attributes=["Removed"])
     here.call("UpdateNamespace", config={"workflow_execution_retention_ttl": {"seconds": 7200}})
-    there.call("AddSearchAttributes", search_attributes={"Added": KEYWORD})
+    there.call("AddSearchAttributes", search_attributes={"Added": IndexedValueType.INDEXED_VALUE_TYPE_KEYWORD})
     start = there.start_request(search_attributes={"indexed_fields": {"Added": payload("a")}})
     definition = {"spec": {"cron_string": ["0 0 29 2 *"]}, "action": {"start_workflow": start}}
     there.until(lambda _: True, "CreateSchedule", schedule_id="new", schedule=definition)

@@ -6,28 +6,18 @@ import json
 import time
 
 import grpc
-import transfer_pb2
 
-from access.test_security import make_certificates
+from access.certificates import make_certificates
+from migration.held_import import GO, stop_before_the_release
+from migration.moved_schedules import create_schedule, schedule
 from support.grpc_proxy import Proxy
 from support.nodes import wait_for
 from support.temporal_player import Refusal, command, payload, payloads
 
-# No worker runs, so the command need not look for one.
-GO = ("--yes", "--force")
 KEYWORD, INT = 2, 3
 RUNNING, TERMINATED = 1, 5
 ACTIVITIES = "TASK_QUEUE_TYPE_ACTIVITY"
 Code = grpc.StatusCode
-
-
-def stop_before_the_release(move):
-    def hook(call):
-        if call.method == "UpdateImport" and call.request.phase == transfer_pb2.IMPORT_PHASE_RELEASING:
-            call.fail(Code.INTERNAL)
-
-    with Proxy(move.target, hook) as proxy:
-        assert "the proxy fails" in move.run(*GO, "--address", proxy.address, code=1).err.text
 
 
 def events(player, kind):
@@ -41,21 +31,6 @@ def status(player):
 
 def finish(value):
     return command("complete_workflow_execution", result=payloads(value))
-
-
-def create_schedule(player, seconds=86400 * 365, overlap="SKIP", **state):
-    schedule = {
-        "spec": {"interval": [{"interval": {"seconds": seconds}}]},
-        "action": {"start_workflow": player.start_request(workflow_type={"name": player.name})},
-        "policies": {"overlap_policy": f"SCHEDULE_OVERLAP_POLICY_{overlap}"},
-        "state": state,
-    }
-    player.call("CreateSchedule", schedule_id=player.name, schedule=schedule)
-    player.until(lambda page: player.name in [entry.schedule_id for entry in page.schedules], "ListSchedules")
-
-
-def schedule(player, condition=lambda _: True):
-    return player.until(condition, "DescribeSchedule", schedule_id=player.name)
 
 
 def test_a_source_like_temporal_cloud_gets_only_its_own_credentials(move, tmp_path, monkeypatch):

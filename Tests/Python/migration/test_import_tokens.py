@@ -3,7 +3,7 @@
 import transfer_pb2 as pb
 from grpc import StatusCode
 
-from migration.test_import_service import HELD, Importer
+from migration.importer import HELD, Importer
 from support.temporal_player import SHORT, Player, payloads
 
 HEARTBEAT, COMPLETE, FAIL = "RecordActivityTaskHeartbeat", "RespondActivityTaskCompleted", "RespondActivityTaskFailed"

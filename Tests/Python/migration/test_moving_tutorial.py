@@ -5,7 +5,7 @@ import re
 import signal
 import sys
 
-from manual.test_documented_commands import lines_of_blocks
+from manual.documents import lines_of_blocks
 from migration.moves import Move
 from support.nodes import Program, free_port, wait_for
 from support.reference_data import REPOSITORY

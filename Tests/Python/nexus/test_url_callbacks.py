@@ -8,7 +8,7 @@ import pytest
 from temporalio.api.common.v1 import Payload
 from temporalio.api.enums.v1 import CallbackState
 
-from access.test_security import make_certificates
+from access.certificates import make_certificates
 from nexus.nexus_player import NexusPlayer
 from support.http_client import metric
 from support.nodes import Processes, free_port, leader_and_followers, wait_for

@@ -9,7 +9,7 @@ import grpc
 import raftoral_pb2 as pb
 import raftoral_pb2_grpc as rpc
 
-from faults.test_kill_nine import Load, check_results
+from faults.workflow_load import Load, check_results
 
 
 def check_digests(addresses, within=120):

@@ -10,7 +10,8 @@ import raftoral_pb2 as pb
 import raftoral_pb2_grpc as rpc
 from temporalio.api.workflowservice import v1 as temporal
 
-from access.test_security import make_certificates, put, server_flags
+from access.certificates import make_certificates, server_flags
+from access.write_probe import put
 from support.nodes import PATIENCE, failure, free_port, wait_for, wait_for_voters
 
 

@@ -19,21 +19,10 @@ from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoRe
 
 from support.nodes import Processes, failure, free_port, wait_for
 from backups.standbys import Standby
+from operating.admin_listener import wait_until_ready, samples, admin_node, ask
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[3]
 PATIENCE = 90
-
-
-def admin_node(processes, *flags):
-    node = processes.node("--admin-address", "127.0.0.1:0", *flags)
-
-    def address():
-        found = re.search(r"Admin server listening on http://127.0.0.1:(\d+)", node.out.text)
-        assert found or node.is_running, node.err.text
-        return found and int(found[1])
-
-    node.admin_port = wait_for("the admin server listens", address, PATIENCE)
-    return node
 
 
 @pytest.fixture(scope="module")
@@ -43,25 +32,6 @@ def node(program, tmp_path_factory):
         yield admin_node(started, "--bootstrap").wait_until_running(PATIENCE)
     finally:
         started.end_all()
-
-
-def ask(node, path, method="GET", body=None):
-    connection = http.client.HTTPConnection("127.0.0.1", node.admin_port, timeout=PATIENCE)
-    try:
-        connection.request(method, path, body=body)
-        response = connection.getresponse()
-        return response.status, response.getheader("Content-Type"), response.read().decode()
-    finally:
-        connection.close()
-
-
-def wait_until_ready(node):
-    wait_for("the node is ready", lambda: ask(node, "/readyz")[0] == 200, PATIENCE)
-
-
-def samples(text):
-    """Names with labels, and their values."""
-    return {line.rsplit(" ", 1)[0]: float(line.rsplit(" ", 1)[1]) for line in text.splitlines() if line[0] != "#"}
 
 
 def test_metrics_pass_promtool(node):

@@ -7,8 +7,8 @@ import signal
 
 import pytest
 
-from access.test_security import certs, expired, make_certificates, server_flags  # noqa: F401, fixtures among them
-from storage.test_disks import disks, start  # noqa: F401, fixtures among them
+from access.certificates import make_certificates, server_flags
+from storage.small_disks import start
 from support.nodes import free_port, wait_for
 
 DOCUMENT = (pathlib.Path(__file__).resolve().parents[3] / "docs/operating/troubleshooting.md").read_text()

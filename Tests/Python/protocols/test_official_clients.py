@@ -5,7 +5,7 @@ import threading
 import grpc
 import pytest
 
-from protocols.test_hostile_wire import FLOODS_TOTAL, Server
+from protocols.echo_server import FLOODS_TOTAL, Server
 from support.nodes import PATIENCE
 
 

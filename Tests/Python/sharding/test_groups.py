@@ -14,7 +14,7 @@ from temporalio.client import Client
 from temporalio.worker import Worker
 
 from compatibility import stored_features, stored_runs
-from faults.test_order_kills import Shop
+from faults.order_clients import Shop
 from sharding.groups import Groups, listed, node_ids, repeat
 from support.nodes import PATIENCE, wait_for
 from support.temporal_player import Player

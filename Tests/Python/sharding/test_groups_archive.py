@@ -1,16 +1,18 @@
 """The archive of a cluster with several groups, and its standbys."""
 
 import asyncio
-import json
 import shutil
-from datetime import UTC, datetime
 
+import pytest
 from temporalio.client import Client
 
+from backups.folder_archive import ARCHIVE, DOWN, archive, archived_time
 from backups.standbys import Standby, promote
-from backups.test_standby import ARCHIVE, DOWN, bucket, refusal, succeed  # noqa: F401
 from sharding.groups import Groups
+from support.commands import refusal, succeed
 from support.nodes import wait_for
+
+pytestmark = pytest.mark.usefixtures("bucket")
 
 NAMESPACES = ("default", "shop", "mail")
 
@@ -28,23 +30,6 @@ def workflows(node):
         return sorted([each.id async for each in (await Client.connect(node.address, namespace=namespace)).list_workflows()])
 
     return [asyncio.run(ids(namespace)) for namespace in NAMESPACES]
-
-
-def archive(processes, *words):
-    return json.loads(succeed(processes, "archive", *words, *ARCHIVE, "-o", "json"))
-
-
-def archived_time(processes):
-    """Returns a time after this call that all groups have archived."""
-    now = datetime.now(UTC)
-
-    def passed():
-        code, out, _ = processes.run("archive", "list", *ARCHIVE, "-o", "json")
-        ranges = code == 0 and json.loads(out)["ranges"]
-        end = ranges and ranges[-1]["to"]
-        return isinstance(end, str) and datetime.fromisoformat(end) > now and end
-
-    return wait_for("all groups have archived the present", passed)
 
 
 def three_groups(processes, *flags, halves=False):
@@ -66,7 +51,7 @@ def standbys_of(processes, groups, *flags):
     return [standby.wait_until_following() for standby in standbys]
 
 
-def test_all_groups_are_extracted_at_one_time(processes, bucket):  # noqa: F811
+def test_all_groups_are_extracted_at_one_time(processes, bucket):
     groups = three_groups(processes)
     ids, time = list(groups.members), archived_time(processes)
     start(groups.entry, "later")

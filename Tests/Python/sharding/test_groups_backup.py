@@ -6,33 +6,16 @@ import shutil
 import sqlite3
 from concurrent.futures import ThreadPoolExecutor
 
-import groups_pb2 as pb
 import pytest
-from temporalio.client import Client
 
 from compatibility import stored_features, stored_runs
 from compatibility.stored_runs import command
 from sharding.groups import Groups, listed
+from sharding.restores import bring, restore_all
+from sharding.waiting_runs import start, workflows
 from support.nodes import PATIENCE, free_port, wait_for
 
 pytestmark = pytest.mark.long
-
-
-def start(node, namespace, *ids):
-    async def start_all():
-        client = await Client.connect(node.address, namespace=namespace)
-        for name in ids:
-            await client.start_workflow("Waiting", id=name, task_queue="nobody")
-
-    asyncio.run(start_all())
-
-
-def workflows(node, namespace):
-    async def list_all():
-        client = await Client.connect(node.address, namespace=namespace)
-        return sorted([run.id async for run in client.list_workflows()])
-
-    return asyncio.run(list_all())
 
 
 def directory_of(processes, node):
@@ -40,28 +23,10 @@ def directory_of(processes, node):
     return found
 
 
-def bring(processes, *words, directory=None, flags=()):
-    """Runs a command that makes a data directory, and starts its node."""
-    port = free_port()
-    place = ("--data-dir", directory or f"data-{port}")
-    code, out, err = processes.run(*words, *place, "--address", f"127.0.0.1:{port}", *flags)
-    assert code == 0, out + err
-    print(out)
-    node = processes.node(*place, *flags, port=port).wait_until_running()
-    wait_for("it has announced itself", lambda: any(m.address == node.address and m.protocol_level for m in node.status().members))
-    return node
-
-
 def refusal(processes, *words):
     code, out, err = processes.run(*words, "--data-dir", "refused", "--address", f"127.0.0.1:{free_port()}")
     assert code == 1, out + err
     return err
-
-
-def restore_all(processes, backup):
-    first = bring(processes, "restore", "--from", backup)
-    others = [group for group, summary in listed(first).items() if summary.phase == pb.GROUP_PHASE_AWAITED]
-    return [first] + [bring(processes, "restore", "--from", backup, "--group", group, "--join", first.address) for group in others]
 
 
 def test_all_features_continue_in_a_restored_cluster(processes):

@@ -1,22 +1,15 @@
 """Halved namespaces in backups, and in groups that return to a cluster."""
 
-import json
 
 import pytest
 
 from sharding.groups import Groups, wait_until_equal
-from sharding.test_groups_backup import bring, restore_all, start, workflows
+from sharding.restores import bring, restore_all
+from sharding.shard_shares import IDS, shards
+from sharding.waiting_runs import start, workflows
 from support.nodes import wait_for
 
 pytestmark = pytest.mark.long
-
-IDS = [f"run-{number:02}" for number in range(16)]
-
-
-def shards(groups, namespace):
-    """The first hash and the share of each group."""
-    listed = json.loads(groups.command("group", "list", "-o", "json"))["groups"]
-    return {each["groupID"]: (int(s["firstHash"], 16) / 2**64, s["fraction"]) for each in listed for s in each["shards"] if s["namespace"] == namespace}
 
 
 def test_a_namespace_is_halved_twice_and_restored(processes):

@@ -9,7 +9,7 @@ import pytest
 from raftoral_pb2 import ClusterStatusRequest
 
 from sharding.groups import Groups, answered, id_of, listed, repeat
-from storage.test_damage import data, flip
+from storage.data_files import data, flip
 from support.nodes import PATIENCE, failure, wait_for
 
 pytestmark = pytest.mark.long

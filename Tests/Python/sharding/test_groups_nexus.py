@@ -7,11 +7,11 @@ import subprocess
 import grpc
 import pytest
 
-from backups.test_recovery import data
-from nexus import test_nexus, test_nexus_http
+from nexus import http_scenes, operation_scenes
+from nexus.bank_operations import RESULT, SUCCEEDED, connect, start_async, states
 from nexus.nexus_player import NexusPlayer
-from nexus.test_nexus import RESULT, SUCCEEDED, connect, start_async, states
 from sharding.groups import Groups, repeat
+from storage.data_files import data
 from support.http_client import send
 from support.nodes import PATIENCE, Processes, wait_for
 from support.temporal_player import Player
@@ -51,13 +51,14 @@ def register_patiently(p, name, group, **fields):
 @pytest.mark.parametrize(
     "scene",
     [
-        test_nexus.test_a_callback_that_overtakes_the_answer_starts_the_operation_first,
-        test_nexus.test_callbacks_pass_through_continue_as_new_retries_and_resets,
-        test_nexus.test_a_cancellation_waits_for_the_start_and_is_retried,
-        test_nexus.test_a_timeout_leaves_the_handler_running_and_its_late_result_is_dropped,
-        test_nexus.test_a_waiting_request_follows_its_endpoint_and_fails_with_it,
-        test_nexus.test_an_answer_beyond_a_limit_fails_its_operation,
+        operation_scenes.a_callback_that_overtakes_the_answer_starts_the_operation_first,
+        operation_scenes.callbacks_pass_through_continue_as_new_retries_and_resets,
+        operation_scenes.a_cancellation_waits_for_the_start_and_is_retried,
+        operation_scenes.a_timeout_leaves_the_handler_running_and_its_late_result_is_dropped,
+        operation_scenes.a_waiting_request_follows_its_endpoint_and_fails_with_it,
+        operation_scenes.an_answer_beyond_a_limit_fails_its_operation,
     ],
+    ids=lambda scene: f"test_{scene.__name__}",
 )
 def test_operations_work_between_groups_as_within_one(shared, scene):
     scene(connect(shared[1], scene.__name__.replace("_", "")))
@@ -65,11 +66,11 @@ def test_operations_work_between_groups_as_within_one(shared, scene):
 
 def test_a_spare_node_serves_nexus_over_http(shared):
     spare = shared[1]
-    test_nexus_http.test_a_caller_outside_starts_and_cancels_operations_of_workers(spare, NexusPlayer(spare.channel, "outside"))
+    http_scenes.a_caller_outside_starts_and_cancels_operations_of_workers(spare, NexusPlayer(spare.channel, "outside"))
     p = NexusPlayer(spare.channel, "completed")
     with URLServer() as server:
         p.create_endpoint(target={"external": {"url": f"{server.url}/nexus"}})
-        test_nexus_http.test_an_operation_is_cancelled_and_any_node_takes_its_end_once(spare, p, server)
+        http_scenes.an_operation_is_cancelled_and_any_node_takes_its_end_once(spare, p, server)
 
 
 @pytest.mark.parametrize("protocol", ["--http1.1", "--http2-prior-knowledge"])

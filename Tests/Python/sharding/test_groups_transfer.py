@@ -1,8 +1,8 @@
 """Imports, exports and cold storage of a namespace that moves meanwhile."""
 
-from backups.test_cold_storage import EXPORT, FINISH, count, lines, wait_until_exported
-from migration.test_export import END, Side, add_schedule, counts
-from migration.test_import_service import HELD, Importer, made_run
+from backups.cold_runs import EXPORT, FINISH, count, lines, wait_until_exported
+from migration.export_sides import END, Side, add_schedule, counts
+from migration.importer import HELD, Importer, made_run
 from sharding.groups import Groups
 from support.nodes import wait_for
 from support.temporal_player import Player, command, payloads

@@ -6,16 +6,17 @@ from unittest import mock
 
 import pytest
 
+from backups.folder_archive import ARCHIVE, archive, archived_time
 from backups.object_stores import Moto, environment
 from backups.standbys import Standby, promote
-from backups.test_standby import ARCHIVE, bucket, refusal, succeed  # noqa: F401
 from sharding.groups import Groups, wait_until_equal
-from sharding.test_groups_archive import archive, archived_time
-from sharding.test_groups_backup import bring, restore_all, start, workflows
-from sharding.test_groups_halving import IDS, shards
+from sharding.restores import bring, restore_all
+from sharding.shard_shares import IDS, shards
+from sharding.waiting_runs import start, workflows
+from support.commands import refusal, succeed
 from support.nodes import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("bucket")]
 
 
 def test_a_halving_in_s3_is_promoted_and_restored_from_its_pause(processes, tmp_path):

@@ -5,7 +5,7 @@ import hashlib
 
 import grpc
 
-from access.test_security import make_certificates, peer_flags, server_flags
+from access.certificates import make_certificates, peer_flags, server_flags
 from sharding.groups import Groups
 from support.nodes import Node, wait_for
 from support.temporal_player import Player

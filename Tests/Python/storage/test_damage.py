@@ -4,6 +4,7 @@ import re
 
 import raftoral_pb2 as pb
 
+from storage.data_files import data, flip, stop
 from support.nodes import leader_and_followers, wait_for, wait_for_voters
 
 
@@ -11,23 +12,8 @@ def put(node, key, value=b"v" * 500):
     return node.variables.Put(pb.PutRequest(key=key, value=value, request_id=key), timeout=60).revision
 
 
-def stop(node):
-    node.process.terminate()
-    assert node.wait() == 0
-
-
 def segment(processes, node):
     return sorted((processes.directory / data(node) / "log").iterdir())[0]
-
-
-def data(node):
-    return f"raftoral-data/127.0.0.1-{node.port}"
-
-
-def flip(path, offset):
-    bytes_ = bytearray(path.read_bytes())
-    bytes_[offset] ^= 0x10
-    path.write_bytes(bytes_)
 
 
 def in_an_entry(path):

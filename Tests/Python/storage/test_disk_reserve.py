@@ -5,13 +5,13 @@ import os
 
 import grpc
 
-from storage.test_damage import stop
-from storage.test_disks import disks, join, start, voters  # noqa: F401
+from storage.data_files import stop
+from storage.small_disks import join, start, voters
 from support.nodes import leader_and_followers, wait_for
 from support.temporal_player import Player, Refusal
 
 
-def test_the_reserve_keeps_lists_backups_restarts_and_deletions_working(processes, disks):  # noqa: F811
+def test_the_reserve_keeps_lists_backups_restarts_and_deletions_working(processes, disks):
     own = [disks(40) for _ in range(3)]
     first = start(processes, own[0], "--bootstrap").wait_until_running()
     nodes = [first] + [join(processes, disk, first) for disk in own[1:]]

@@ -3,146 +3,16 @@ or fails when a library that is loaded before libc holds back its fdatasync, or 
 
 import itertools
 import os
-import pathlib
 import shutil
 import subprocess
-import threading
-import time
 
 import grpc
 import pytest
 import raftoral_pb2 as pb
 
+from storage.small_disks import join, start, voters
+from storage.write_load import PASSING, VALUE, Load
 from support.nodes import failure, json_payload, leader_and_followers, wait_for
-
-VALUE = 20_000
-# A call that a full or slow disk may cost; whoever calls tries again.
-PASSING = {
-    grpc.StatusCode.UNAVAILABLE,
-    grpc.StatusCode.DEADLINE_EXCEEDED,
-    grpc.StatusCode.RESOURCE_EXHAUSTED,
-}
-
-
-class SmallDisk:
-    """A tmpfs that lives as long as the process that holds its namespace."""
-
-    def __init__(self, directory, megabytes):
-        assert os.geteuid() == 0, "mounts need root: run the tests as root"
-        for tool in ("unshare", "nsenter", "mount"):
-            assert shutil.which(tool), f"{tool} is missing: run scripts/deps.sh util-linux mount"
-        directory.mkdir()
-        self.path = directory
-        script = f'mount -t tmpfs -o size={megabytes}m tmpfs "$1" && echo ready && exec sleep infinity'
-        self._holder = subprocess.Popen(
-            ["unshare", "--mount", "sh", "-c", script, "sh", directory], stdout=subprocess.PIPE)
-        assert self._holder.stdout.readline() == b"ready\n"
-        # Seen from outside of its namespace.
-        self.inside = pathlib.Path(f"/proc/{self._holder.pid}/root{directory}")
-        self.prefix = ("nsenter", f"--mount=/proc/{self._holder.pid}/ns/mnt", f"--wd={directory.parent}")
-
-    def fill(self):
-        with open(self.inside / "filler", "ab", buffering=0) as file:
-            for size in (1 << 20, 1 << 12, 1):
-                try:
-                    while True:
-                        file.write(b"x" * size)
-                except OSError:
-                    pass
-
-    def fill_but_for(self, byte_count):
-        space = os.statvfs(self.inside)
-        (self.inside / "filler").write_bytes(bytes(space.f_bavail * space.f_frsize - byte_count))
-
-    def free(self):
-        (self.inside / "filler").unlink()
-
-    def close(self):
-        self._holder.kill()
-        self._holder.wait()
-        self._holder.stdout.close()
-
-
-@pytest.fixture
-def disks(tmp_path):
-    opened = []
-
-    def make(megabytes=24):
-        disk = SmallDisk(tmp_path / f"disk-{len(opened)}", megabytes)
-        opened.append(disk)
-        return disk
-
-    yield make
-    for disk in opened:
-        disk.close()
-
-
-def start(processes, disk, *flags, name="data", **options):
-    return processes.node("--data-dir", disk.path / name, *flags, prefix=disk.prefix, **options)
-
-
-def join(processes, disk, peer, **options):
-    return start(processes, disk, "--peers", peer.address, "--discovery-timeout", 300, **options).wait_until_running()
-
-
-def voters(nodes):
-    def all_vote():
-        groups = nodes[0].status().groups
-        return len(groups) == 2 and all(sum(r.voter for r in g.replicas) == len(nodes) for g in groups)
-
-    wait_for("all are voters", all_vote)
-
-
-class Load:
-    """Puts one key after the other through all nodes in turn, and remembers what was acknowledged."""
-
-    def __init__(self, nodes):
-        self.nodes, self.acknowledged, self.refusals = nodes, {}, []
-        self._stop = threading.Event()
-        self.error = None
-        self._thread = threading.Thread(target=self._run)
-        self._thread.start()
-
-    def _run(self):
-        try:
-            for number in itertools.count():
-                if self._stop.is_set():
-                    return
-                key, node = f"key-{number}", self.nodes[number % len(self.nodes)]
-                value = b"%d:" % number + os.urandom(VALUE)
-                try:
-                    node.variables.Put(pb.PutRequest(key=key, value=value, request_id=key), timeout=30)
-                    self.acknowledged[key] = value
-                except grpc.RpcError as error:
-                    if error.code() not in PASSING:
-                        raise
-                    self.refusals.append((error.code(), error.details()))
-                    time.sleep(0.02)
-        except Exception as error:  # noqa: BLE001 — told to the test's own thread
-            self.error = error
-
-    def goes_on(self):
-        """Waits until more is acknowledged than now."""
-        goal = len(self.acknowledged) + 10
-        wait_for("more is acknowledged", lambda: self.error or len(self.acknowledged) >= goal)
-        assert self.error is None, self.error
-
-    def is_refused(self):
-        """Waits until a put is refused because of a full disk."""
-        begin = len(self.refusals)
-
-        def refused():
-            return self.error or any(
-                code == grpc.StatusCode.RESOURCE_EXHAUSTED and "full" in details
-                for code, details in self.refusals[begin:])
-
-        wait_for("a refusal", refused)
-        assert self.error is None, self.error
-
-    def stop(self):
-        self._stop.set()
-        self._thread.join()
-        assert self.error is None, self.error
 
 
 def check_values(node, acknowledged):

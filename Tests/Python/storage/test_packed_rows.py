@@ -5,9 +5,9 @@ import sqlite3
 import subprocess
 from contextlib import closing
 
+from storage.data_files import data, stop
 from storage.packed_rows import unpack_rows
 from storage.store_checks import back_up, histories
-from storage.test_damage import data, stop
 from support.nodes import PATIENCE, wait_for
 from support.temporal_player import Player
 

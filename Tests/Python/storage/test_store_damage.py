@@ -8,26 +8,17 @@ from contextlib import closing
 
 import grpc
 
-from storage.test_damage import data, stop
-from storage.test_disks import Load
+from storage.checksums import PAGE, crc32c
+from storage.data_files import data, stop
+from storage.write_load import Load
 from support.many_runs import LoadedNode
 from support.nodes import leader_and_followers, wait_for
 from support.temporal_player import Player, command
 from workflow_features.versioned_player import PINNED, VersionedPlayer
 
-PAGE = 4096
 # Random bytes cannot be compressed, so they can be found in the file.
 MARK = random.Random(1).randbytes(16_000)
 MARKED = {"payloads": [{"metadata": {"encoding": b"binary/plain"}, "data": MARK}]}
-
-
-def crc32c(content):
-    crc = 0xFFFFFFFF
-    for byte in content:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
-    return crc ^ 0xFFFFFFFF
 
 
 def change_marked_history(processes, node, *, with_checksum=False):

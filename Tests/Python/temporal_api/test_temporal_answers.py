@@ -9,7 +9,7 @@ import re
 import tomllib
 
 from support.public_api import REPOSITORY, RULES, request_table
-from temporal_api.test_temporal_fields import FOLDER, TWINS, declared, decoded_fields, short_name  # noqa: F401
+from temporal_api.declared_fields import FOLDER, TWINS, decoded_fields, short_name
 
 TABLE = tomllib.loads((FOLDER / "answers.toml").read_text())
 UNFILLED, INDIRECT = ([pattern for patterns in TABLE[part].values() for pattern in patterns] for part in ("unfilled", "indirect"))
@@ -100,12 +100,12 @@ def unfilled_fields(declarations):
     return sorted(short_name(field) for field in fields if not is_filled(field) and not RULES.missing_feature(field))
 
 
-def test_each_field_is_filled_or_listed(declared):  # noqa: F811
+def test_each_field_is_filled_or_listed(declared):
     missing = [name for name in unfilled_fields(declared) if not is_in(UNFILLED, name)]
     assert not missing, "fill these fields, or list them in proto/temporal/answers.toml:\n" + "\n".join(missing)
 
 
-def test_each_listed_field_exists_and_is_not_filled(declared):  # noqa: F811
+def test_each_listed_field_exists_and_is_not_filled(declared):
     unfilled = unfilled_fields(declared)
     stale = [pattern for pattern in UNFILLED if not fnmatch.filter(unfilled, pattern)]
     assert not stale, "remove these from proto/temporal/answers.toml:\n" + "\n".join(stale)

@@ -6,40 +6,18 @@ import re
 
 import grpc
 import pytest
-from google.protobuf import descriptor_pb2
 from google.protobuf.descriptor import FieldDescriptor as Field
-from grpc_tools import protoc
 
 from support.nodes import failure
-from support.public_api import PATHS, REPOSITORY, RULES, Caller, encoded, request_table
+from support.public_api import PATHS, REPOSITORY, RULES, Caller, encoded
+from temporal_api.declared_fields import FOLDER, decoded_fields, short_name
 
-short_name = request_table.short_name
-FOLDER = REPOSITORY / "proto/temporal"
-# Public messages that are decoded as another one with the same name and fields.
-TWINS = {"temporal.api.common.v1.OnConflictOptions": "temporal.api.workflow.v1.OnConflictOptions"}
 ADVICE = 'see docs/temporal/temporal.md, "What does not work yet"'
 
 
 @pytest.fixture(scope="module")
 def call(cluster):
     return Caller(cluster[1])
-
-
-@pytest.fixture(scope="module")
-def declared(tmp_path_factory):
-    """The fields of proto/temporal, by the full name of their message and their number."""
-    out = tmp_path_factory.mktemp("fields") / "descriptors"
-    assert protoc.main(["protoc", f"-I{FOLDER}", f"--descriptor_set_out={out}", *map(str, sorted(FOLDER.glob("*.proto")))]) == 0
-    fields = {}
-
-    def add(scope, messages):
-        for message in messages:
-            fields.update({(f"{scope}.{message.name}", field.number): field for field in message.field})
-            add(f"{scope}.{message.name}", message.nested_type)
-
-    for file in descriptor_pb2.FileDescriptorSet.FromString(out.read_bytes()).file:
-        add(file.package, file.message_type)
-    return fields
 
 
 @functools.cache
@@ -113,22 +91,6 @@ def is_read(field):
         return True
     is_passed_on = f" {field.containing_type.full_name} " in (FOLDER / "history.proto").read_text()
     return is_passed_on or field.name.replace("_", "") in names_read(field.containing_type)
-
-
-def decoded_fields(declared):
-    """Each public field of the messages that a node decodes, and its declaration or None."""
-    waiting, seen = [*RULES.served.values(), *RULES.bodies], set()
-    while waiting:
-        message = waiting.pop()
-        if message in seen or message.full_name.startswith("google."):
-            continue
-        seen.add(message)
-        for field in message.fields:
-            own = declared.get((TWINS.get(message.full_name, message.full_name), field.number))
-            if not message.GetOptions().map_entry:
-                yield field, own
-            if own and own.type == Field.TYPE_MESSAGE:
-                waiting.append(field.message_type)
 
 
 def test_no_field_is_dropped(declared):

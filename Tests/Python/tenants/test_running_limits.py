@@ -15,10 +15,11 @@ from temporalio.client import Client
 from temporalio.common import Priority, SearchAttributeKey, SearchAttributePair, TypedSearchAttributes
 from temporalio.worker import Worker
 
-from faults.test_kill_nine import check_digests
-from faults.test_temporal_kills import kill_nodes, persist
+from faults.node_kills import kill_nodes, persist
+from support.digests import check_digests
 from support.many_runs import LoadedNode
 from support.nodes import wait_for
+from support.overlaps import most_at_once
 from support.temporal_player import Player, payload
 from support.temporal_workload import Balancer
 
@@ -117,15 +118,6 @@ class Import:
     @workflow.run
     async def run(self) -> None:
         await asyncio.gather(*(workflow.execute_activity(load, start_to_close_timeout=timedelta(seconds=3)) for _ in range(3)))
-
-
-def most_at_once(spans):
-    """A span may begin in the millisecond in which another one ends, and one without a length does not count."""
-    running, most = 0, 0
-    for _, change in sorted(point for begin, end in spans for point in ((begin, 1), (end, -1))):
-        running += change
-        most = max(most, running)
-    return most
 
 
 def test_no_limit_is_exceeded_while_nodes_are_killed(processes):

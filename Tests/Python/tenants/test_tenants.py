@@ -10,7 +10,7 @@ from temporalio.api.enums.v1 import ResourceExhaustedCause, ResourceExhaustedSco
 from temporalio.api.errordetails.v1 import ResourceExhaustedFailure
 from temporalio.client import Client
 
-from operating.test_observability import admin_node, ask, samples, wait_until_ready
+from operating.admin_listener import admin_node, ask, samples, wait_until_ready
 from support.nodes import PATIENCE, wait_for
 from support.public_api import PATHS, Caller, request
 

@@ -9,7 +9,7 @@ import pytest
 from playwright.sync_api import expect
 from temporalio.client import WorkflowHistory
 
-from migration.test_import_service import Importer, made_run
+from migration.importer import Importer, made_run
 from nexus.nexus_player import NexusPlayer
 from support.nodes import Processes, Program, wait_for
 from support.temporal_player import Player, command, payloads

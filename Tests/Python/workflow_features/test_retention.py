@@ -5,7 +5,7 @@ import sqlite3
 import grpc
 import pytest
 
-from faults.test_kill_nine import check_digests
+from support.digests import check_digests
 from support.many_runs import LoadedNode
 from support.nodes import leader_and_followers, wait_for, wait_for_voters
 from support.temporal_player import Player, command

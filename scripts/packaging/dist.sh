@@ -16,12 +16,16 @@ archive() { # NAME FLAGS…: the package, and what links it statically
         "$name" "$(pkg-config --modversion "$name")" "$(pkg-config --cflags "$name")" "$*" >"$out/pkgconfig/$name.pc"
 }
 
-archive libuv -l:libuv_a.a -lpthread -ldl -lrt
+# Debian 12 and 13 name it differently.
+libuv=libuv_a.a
+[ -f "$(pkg-config --variable=libdir libuv)/$libuv" ] || libuv=libuv.a
+archive libuv -l:$libuv -lpthread -ldl -lrt
 archive sqlite3 -l:libsqlite3.a -lm -l:libz.a
 archive zlib -l:libz.a
 archive libzstd -l:libzstd.a
 archive libprotobuf-c -l:libprotobuf-c.a
-archive openssl -l:libssl.a -l:libcrypto.a -ldl -lpthread
+# Debian 13 builds OpenSSL with compression.
+archive openssl -l:libssl.a -l:libcrypto.a -l:libz.a -l:libzstd.a -ldl -lpthread
 # http-parser has no .pc file. The linker finds its archive in the folder of the next line before the system's shared library.
 ln -sf "$("$(command -v clang || command -v cc)" -print-file-name=libhttp_parser.a)" "$out/lib/libhttp_parser.a"
 archive libnghttp2 "-L$out/lib" -l:libnghttp2.a

@@ -18,11 +18,13 @@ if [ ! -x "$tools/usr/bin/promtool" ]; then
     log=$fresh/log
     # apt drops its rights where it can, and then needs to write here.
     chmod 777 "$fresh"
-    if ! { apt-get download prometheus || { apt-get update && apt-get download prometheus; }; } >"$log" 2>&1; then
+    # Since Debian 13 it has its own package.
+    download() { apt-get download promtool || apt-get download prometheus; }
+    if ! { download || { apt-get update && download; }; } >"$log" 2>&1; then
         cat "$log" >&2
         exit 1
     fi
     mkdir -p "$tools"
-    dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x -C "$tools" ./usr/bin/promtool
+    dpkg-deb --fsys-tarfile prom*.deb | tar -x -C "$tools" ./usr/bin/promtool
 fi
 echo "$tools/usr/bin/promtool"

@@ -12,7 +12,7 @@ from email.utils import formatdate
 from pathlib import Path
 
 from package_manual import manual_page
-from package_program import DESCRIPTION, ROOT, SUMMARY, SWIFT_PACKAGES, Program, output
+from package_program import DESCRIPTION, ROOT, SUMMARY, Program, output
 
 DOC = "usr/share/doc/raftoral"
 CONFIGURATION = "etc/raftoral/raftoral.conf"
@@ -83,7 +83,7 @@ def instance_unit() -> str:
 def contents(program: Program, version: str) -> dict[str, bytes]:
     """By path. Those that end in .gz are not compressed yet."""
     date = formatdate(program.time).replace("-0000", "+0000")
-    parts = ["the Swift runtime, Dispatch and Foundation", *SWIFT_PACKAGES, *sources(program)]
+    parts = ["the Swift runtime, Dispatch and Foundation", *sources(program)]
     texts = {f"usr/{path}": text for path, text in program.completions("vendor-completions").items()} | {
         "usr/share/man/man1/raftoral.1.gz": manual_page(program),
         f"{DOC}/copyright": COPYRIGHT.format(year=date.split()[3], parts="\n".join(f"  {part}" for part in parts)),

@@ -16,7 +16,6 @@ lost. Its nodes replicate by Raft, and need no database or queue beside
 them. Workers and clients of Temporal's SDKs work with it unmodified.
 """
 RUNTIMES = re.compile(r"(libc|libm|libstdc\+\+|libgcc_s|ld-linux[^.]*)\.so")
-SWIFT_PACKAGES = ["swift-argument-parser", "swift-collections", "swift-log", "swift-metrics"]
 
 
 def output(*command: str | Path, folder: Path = ROOT) -> str:
@@ -69,10 +68,6 @@ class Program:
         # Debian's toolchain is in /usr/libexec/swift, and has its license where all of Debian's packages do.
         own, debian = toolchain / "share/swift/LICENSE.txt", toolchain / "../../share/doc/swiftlang/copyright"
         yield "The Swift runtime, Dispatch and Foundation", own if own.exists() else debian
-        checkouts = next(path for folder in [*self.path.parents, ROOT / ".build"] if (path := folder / "checkouts").is_dir())
-        for name in SWIFT_PACKAGES:
-            for path in [checkouts / name / "LICENSE.txt", *(checkouts / name).glob("NOTICE*")]:
-                yield f"{name}: {path.stem}", path
         for name in self.static_libraries:
             yield output("dpkg-query", "--show", "--showformat=${source:Package} ${source:Version}", name), Path(
                 f"/usr/share/doc/{name}/copyright"

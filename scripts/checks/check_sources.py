@@ -146,6 +146,9 @@ class Sources:
                 top = [*outer, name][0].split(".")[0]
                 # The coding of generated messages is public only so that the compiler can specialize it.
                 is_coding = path not in self.written and re.search(r"\bRaw\b|protobufName|decoding|encoded\(|FieldWriter", text)
+                if "Adapters" in path.parts:
+                    # An initializer in an extension needs this word, which means nothing to the callers of a final class.
+                    text = text.removeprefix("convenience ")
                 if is_public and not is_coding:
                     line = f"{'.'.join(outer) or name}: {re.sub(r' = Raftoral[A-Za-z.]+$', '', text)}"
                     lines_by_name.setdefault(top, set()).add(line)

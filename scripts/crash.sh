@@ -56,8 +56,8 @@ bin=${PROGRAMS:-}
 if [ -z "$bin" ]; then
     # Optimized, it takes minutes and not hours.
     optimized=(-c release -Xswiftc -enable-testing --scratch-path .build/crash)
-    swift build --build-tests "${optimized[@]}" -j "$jobs"
-    bin=$(swift build --show-bin-path "${optimized[@]}")
+    scripts/swift-build.sh --build-tests "${optimized[@]}" -j "$jobs"
+    bin=$PWD/.build/crash/release
 fi
 
 for part in "${parts[@]}"; do

@@ -10,10 +10,9 @@ targets=("$@")
     {task,activity,query,nexus,callback,history,list,poll,conflict}-token)
 
 export RAFTORAL_FUZZ=1 SWIFT_BACKTRACE=enable=no
-# The address sanitizer makes the same checks by calls instead of inline code, which saves a quarter of the build.
+mkdir -p .build
 scripts/swift-build.sh --product raftoral-fuzz --sanitize=fuzzer --sanitize=address --scratch-path .build/fuzz \
-    -Xswiftc -Xllvm -Xswiftc -asan-instrumentation-with-call-threshold=0 \
-    -debug-info-format "${DEBUG_INFO:-none}" --disable-index-store --no-verifiers >.build/fuzz.log 2>&1 ||
+    -debug-info-format "${DEBUG_INFO:-none}" --disable-index-store >.build/fuzz.log 2>&1 ||
     { tail -n 20 .build/fuzz.log >&2; exit 1; }
 program=$(find .build/fuzz -path '*/debug/raftoral-fuzz' -type f | head -n 1)
 mkdir -p .build/fuzz-findings

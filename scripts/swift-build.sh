@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# `swift build` with these arguments. Every 15 s it says what is being compiled, because SwiftPM is silent until a module is done.
-# The further argument --jemalloc links that allocator into the program, and --no-verifiers skips the compiler's checks of itself.
+# `swift build` with these arguments, and without the traits, which need Swift packages.
+# Every 15 s it says what is being compiled, because SwiftPM is silent until a module is done.
+# The further argument --jemalloc links that allocator into the program.
 set -euo pipefail
 
 # As an object file, because Swift has the linker hide the symbols of archives. The C library would then keep its own `malloc`, and
@@ -15,23 +16,11 @@ jemalloc_object() {
     echo "$object"
 }
 
-# A compiler with assertions verifies its own intermediate code. Other compilers may not know these flags, and then get none.
-skip_verifiers() {
-    local flag flags=(-disable-ast-verifier -sil-verify-none -disable-verify-exclusivity -disable-llvm-verify
-        -Xllvm -type-lowering-disable-verification -Xllvm -disable-sil-ownership-verification -Xllvm -disable-swift-verification
-        -Xllvm -enable-sil-passmanager-verifier-analysis=false -Xllvm -sil-disable-input-verify
-        -validate-tbd-against-ir=none -disable-round-trip-debug-types -disable-experimental-parser-round-trip)
-    swiftc -frontend -parse "${flags[@]}" Package.swift &>/dev/null || return 0
-    for flag in "${flags[@]}"; do arguments+=(-Xswiftc -Xfrontend -Xswiftc "$flag"); done
-}
-
 arguments=()
 for argument; do
     if [ "$argument" = --jemalloc ]; then
         object=$(jemalloc_object)
         arguments+=(-Xlinker "$object")
-    elif [ "$argument" = --no-verifiers ]; then
-        skip_verifiers
     else
         arguments+=("$argument")
     fi
@@ -48,7 +37,4 @@ progress() {
 }
 progress >&2 2>/dev/null &
 
-# The compiler needs 15 % less time with this allocator. What it builds does not use it.
-allocator=$(/sbin/ldconfig -p | awk '/libmimalloc\.so/ { found = $NF } END { print found }') || true
-[ -z "$allocator" ] || export LD_PRELOAD=$allocator${LD_PRELOAD:+:$LD_PRELOAD} MIMALLOC_LARGE_OS_PAGES=1
-exec swift build "${arguments[@]}"
+exec swift build --disable-default-traits "${arguments[@]}"

@@ -1,4 +1,4 @@
-"""`make bench-cluster`: replicated writes and linearizable reads of three nodes, beside three etcd servers on the same
+"""`make bench NAME=cluster`: replicated writes and linearizable reads of three nodes, beside three etcd servers on the same
 disk, both driven by h2load, in alternation. RAFTORAL_BENCH_SECONDS for each measurement (default 5). Arguments select rows."""
 
 import argparse
@@ -286,7 +286,7 @@ def main():
         if shutil.which("etcd"):
             clusters.append(Etcd(directory))
         else:
-            print("etcd is missing: make deps-bench installs it", file=sys.stderr)
+            print("skipped: etcd: it is not installed (apt install etcd-server etcd-client)", file=sys.stderr)
         try:
             others = three_nodes(clusters, rows) if set(rows) - {"start", "single"} else []
         finally:

@@ -1,4 +1,4 @@
-"""`make bench-durability`: the start of a node with a million ended runs and ten thousand running ones, and a follower
+"""`make bench NAME=durability`: the start of a node with a million ended runs and ten thousand running ones, and a follower
 that is 1 GiB behind: what the cluster still does while it catches up. RAFTORAL_BENCH_ENDED, RAFTORAL_BENCH_RUNNING and
 RAFTORAL_BENCH_BEHIND_MIB make it smaller."""
 

@@ -8,7 +8,7 @@ short=500 long=1500
 "$bench"
 
 if ! command -v valgrind >/dev/null; then
-    echo "valgrind is not installed: no counts of instructions and allocations"
+    echo "skipped: counts of instructions and allocations: valgrind is not installed"
     exit
 fi
 

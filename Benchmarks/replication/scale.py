@@ -1,4 +1,4 @@
-"""`make bench-scale`: what the busiest node spends on each workflow of the cluster, with 1, 2 and 4 groups of three nodes.
+"""`make bench NAME=scale`: what the busiest node spends on each workflow of the cluster, with 1, 2 and 4 groups of three nodes.
 
 One namespace with one task queue is spread over all groups. Each group gets the same rate, so that batches stay alike.
 Exits with 1 if 4 groups miss a bound."""

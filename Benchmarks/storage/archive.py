@@ -1,4 +1,4 @@
-"""`make bench-archive`: what the archive loses and costs, and how long an extract and a promotion take, with three nodes.
+"""`make bench NAME=archive`: what the archive loses and costs, and how long an extract and a promotion take, with three nodes.
 Exits with 1 if a workflow fails or is lost. Other missed targets only show in the table."""
 
 from __future__ import annotations

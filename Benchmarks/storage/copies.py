@@ -1,4 +1,4 @@
-"""`make bench-copies`: backup, restore and join beside `cp` and `sync`, and the p99 of workflows during a copy. Exits with 1 if a
+"""`make bench NAME=copies`: backup, restore and join beside `cp` and `sync`, and the p99 of workflows during a copy. Exits with 1 if a
 figure misses its bound."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""`make bench-growth`: what millions of runs cost a node. Each row starts with an empty directory, and deletes it afterwards.
+"""`make bench NAME=growth`: what millions of runs cost a node. Each row starts with an empty directory, and deletes it afterwards.
 Exits with 1 if a row fails, or misses a target at full size."""
 
 from __future__ import annotations

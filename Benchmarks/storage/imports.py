@@ -1,4 +1,4 @@
-"""`make bench-import`: exports 100,000 workflows with one activity from a node, and imports them into another one. Exits with 1
+"""`make bench NAME=import`: exports 100,000 workflows with one activity from a node, and imports them into another one. Exits with 1
 if a history differs. At full scale it also does if the import has less than half the rate of workflows, or its memory grows."""
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""`make bench-chart`: draws the rates of workflows with one activity, as a table of the manual has them."""
+"""`make bench NAME=chart`: draws the rates of workflows with one activity, as a table of the manual has them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`make bench-peers`: the same workflow on Raftoral, Restate, DBOS and Temporal on PostgreSQL, each with its own SDKs.
+"""`make bench NAME=peers`: the same workflow on Raftoral, Restate, DBOS and Temporal on PostgreSQL, each with its own SDKs.
 A server or an SDK that is not installed is skipped. docs/reference/comparison.md has the method and the figures."""
 
 from __future__ import annotations

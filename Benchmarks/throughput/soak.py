@@ -1,4 +1,4 @@
-"""`make bench-soak`: workflows with one activity at full load on one node, with a retention of 2 minutes. Exits with 1 if
+"""`make bench NAME=soak`: workflows with one activity at full load on one node, with a retention of 2 minutes. Exits with 1 if
 rate, p99 or memory of the last 5 minutes is more than 10 % worse than in minutes 5 to 10."""
 
 from __future__ import annotations

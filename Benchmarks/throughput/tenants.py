@@ -1,4 +1,4 @@
-"""`make bench-tenants`: a quiet namespace beside a loud one, and a node at 5 times the load that it can take. Exits with 1 if a
+"""`make bench NAME=tenants`: a quiet namespace beside a loud one, and a node at 5 times the load that it can take. Exits with 1 if a
 figure misses its bound."""
 
 from __future__ import annotations

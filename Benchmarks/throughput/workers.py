@@ -1,4 +1,4 @@
-"""`make bench-workers`: what the workers of Temporal's SDKs achieve and what they cost a server, beside an earlier release.
+"""`make bench NAME=workers`: what the workers of Temporal's SDKs achieve and what they cost a server, beside an earlier release.
 An SDK that is not installed is skipped. RAFTORAL_BENCH_SECONDS and RAFTORAL_BENCH_ROUNDS are as in workflows.py."""
 
 from __future__ import annotations

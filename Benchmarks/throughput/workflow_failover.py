@@ -1,5 +1,5 @@
 """How long the workflows of an ordinary Temporal worker stand still when the leader of three nodes dies by kill -9: the longest time
-without a completed workflow after each death. Client and worker are connected to a node that survives. Part of `make bench-workflows`;
+without a completed workflow after each death. Client and worker are connected to a node that survives. Part of `make bench NAME=workflows`;
 RAFTORAL_BENCH_FAILOVERS deaths (default 7)."""
 
 from __future__ import annotations

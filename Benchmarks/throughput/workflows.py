@@ -1,4 +1,4 @@
-"""`make bench-workflows`: Raftoral beside Temporal's development server, DBOS, and an earlier release. The systems take turns.
+"""`make bench NAME=workflows`: Raftoral beside Temporal's development server, DBOS, and an earlier release. The systems take turns.
 RAFTORAL_BENCH_SECONDS for each measurement (default 5), RAFTORAL_BENCH_ROUNDS (default 3). Everything runs in a network
 namespace that has only loopback. A peer that is not installed is skipped. Exits with 1 if a row fails."""
 

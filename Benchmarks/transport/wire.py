@@ -1,4 +1,4 @@
-"""`make bench-wire`: unary echo by h2load, of our server and of its peers, in alternation; the server on one core, the
+"""`make bench NAME=wire`: unary echo by h2load, of our server and of its peers, in alternation; the server on one core, the
 client on the other. RAFTORAL_BENCH_SECONDS for each measurement (default 4), RAFTORAL_BENCH_ROUNDS (default 2)."""
 
 import os
@@ -82,7 +82,7 @@ def peers(directory):
         found.append(Peer("grpc-swift-2", [SWIFT], "/bench.Echo/Unary"))
     for name, what in [("nghttpd", shutil.which("nghttpd")), ("grpc C++", CPP.exists()), ("grpc-swift-2", SWIFT.exists())]:
         if not what:
-            print(f"{name} is missing: make deps-bench installs and builds it", file=sys.stderr)
+            print(f"skipped: {name}: it is missing (PEERS=1 installs and builds it)", file=sys.stderr)
     return found
 
 
@@ -124,7 +124,7 @@ def stream():
 
 def instructions():
     if not shutil.which("valgrind"):
-        print("valgrind is missing: no instructions per request", file=sys.stderr)
+        print("skipped: instructions per request: valgrind is missing", file=sys.stderr)
         return
     data = body(frame(MESSAGE))
 

@@ -14,11 +14,11 @@ C_CALLS = {"uv_": "Reactor", "MHD_": "Reactor", "raftoral_curl_": "Reactor", "ng
 FORBIDDEN_CALL = re.compile(r"try!|fatalError\(|usleep\(|Thread\.sleep|as! ")
 # A dependency may change such a member in any release. The exception belongs to the standard library, whose ABI has it.
 UNDERSCORED_MEMBER = re.compile(r"\._(?!withUnsafeGuaranteedRef\b)[A-Za-z]\w*")
-LOGGER_CALL = re.compile(r"logger\.(trace|debug|info|notice|warning|error|critical|log)\(")
+LOGGER_CALL = re.compile(r"\blogger\(")
 # Others can cause the log lines of these modules. PeerLinks has a limiter of its own for each peer.
 RATE_LIMITED = {"Access", "Cluster", "Features", "Legacy", "Node", "Reactor", "Router", "Transport", "Workflows"}
 # A migration ends before the node serves, so nobody else can cause its lines, and each of them tells of progress.
-MIGRATION_LOG = "machines(configuration) { logger.notice("
+MIGRATION_LOG = "machines(configuration) { logger(.notice,"
 
 
 def rules(manifest: str) -> dict[str, set[str]]:

@@ -3,24 +3,38 @@
 # release is built from git, once. Without arguments it builds this version, too.
 #   versions.sh [PROGRAM]    the built program of this version
 #   PREVIOUS=COMMIT          another version than the previous release
-#   RAFTORAL_PREVIOUS=FILE   the built program of that version
+#   PREVIOUS=FILE            a program that is built already, as does RAFTORAL_PREVIOUS=FILE
+# Exit code 77: the previous release needs Swift packages that cannot be fetched.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-commit=$(scripts/testing/previous-release.sh)
-folder=.build/previous/$commit
-program=${RAFTORAL_PREVIOUS:-$folder/build/debug/raftoral}
-if [ -z "${RAFTORAL_PREVIOUS:-}" ] && [ ! -x "$program" ]; then
-    rm -rf "$folder"
-    mkdir -p "$folder/source"
-    git archive "$commit" | tar -x -C "$folder/source"
-    echo "versions: building $commit"
-    swift build --package-path "$folder/source" --scratch-path "$folder/build" --product raftoral -j "$(nproc)"
+build_release() { # COMMIT FOLDER
+    local places=(--package-path "$2/source" --scratch-path "$2/build")
+    rm -rf "$2"
+    mkdir -p "$2/source"
+    git archive "$1" | tar -x -C "$2/source"
+    echo "versions: building $1"
+    # Releases up to 0.4.0 have no traits, and always need their packages.
+    if grep -q 'enabledTraits' "$2/source/Package.swift"; then places+=(--disable-default-traits); fi
+    swift build "${places[@]}" --product raftoral 2>&1 | tee "$2/log" && return
+    grep -q 'error: Failed to clone repository' "$2/log" || exit 1
+    echo "the Swift packages of ${1:0:8} cannot be fetched: pass its built program (docs/internals/testing.md#releases)" >&2
+    exit 77
+}
+
+program=${RAFTORAL_PREVIOUS:-}
+if [[ -e ${PREVIOUS:-} || ${PREVIOUS:-} == [./]* ]]; then program=$PREVIOUS; fi
+if [ -z "$program" ]; then
+    commit=$(scripts/testing/previous-release.sh)
+    program=.build/previous/$commit/build/debug/raftoral
+    [ -x "$program" ] || build_release "$commit" ".build/previous/$commit"
 fi
+[[ -f $program && -x $program ]] || { echo "versions: $program is not a program: pass a built raftoral, or a commit" >&2; exit 64; }
+program=$(realpath "$program")
 if [ $# -eq 0 ]; then
-    swift build --product raftoral -j "$(nproc)"
-    set -- "$(swift build --show-bin-path)/raftoral"
+    scripts/swift-build.sh --product raftoral
+    set -- .build/debug/raftoral
 fi
-echo "versions: $("$program" --version) ($commit) beside $("$1" --version) ($(git describe --always --dirty))"
+echo "versions: $("$program" --version) ($program) beside $("$1" --version) ($1)"
 python=$(scripts/venv.sh)
 RAFTORAL_PREVIOUS=$program RAFTORAL=$1 "$python" -m pytest Tests/Python/compatibility/test_versions.py -q

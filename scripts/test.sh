@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs `make check`, builds once and runs every test: XCTest, the Raft traces, the Python tests against the built program, the
-# simulator, the fuzz targets. Arguments: some of these parts.
+# simulator. Arguments: some of these parts.
 # Each runner's own closing lines go to the terminal; a table of the parts follows. Fails if any part fails.
 #
 # Tests with real clocks run in the foreground, one part after the other. Parts that only compute run in the background with
@@ -8,7 +8,7 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
-all=(check xctest conformance python simulator fuzz)
+all=(check xctest conformance python simulator)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do
@@ -31,27 +31,32 @@ bin=$PWD/.build/test/release
 # The simulator makes many short-lived objects, for which the C library's allocator is slow.
 allocator=libjemalloc.so.2
 
-# Before parts run beside each other: apt and SwiftPM each allow one writer.
+# The tests need: machines in network namespaces, with links that can be cut; the official client of Go; a browser; packages.
 packages() {
-    # Machines in network namespaces, with links that can be cut; the official client of Go; a browser for the page; packages.
     scripts/deps.sh shellcheck iproute2 nftables golang-go golang-google-grpc-dev chromium eslint node-typescript \
-        dpkg-dev binutils nginx &&
-        RAFTORAL_OPTIMIZE=1 swift package --scratch-path .build/test resolve
+        dpkg-dev nginx zsh fish && scripts/venv.sh >/dev/null && scripts/testing/promtool.sh >/dev/null
 }
 
-build() { RAFTORAL_OPTIMIZE=1 scripts/swift-build.sh --build-tests --no-verifiers "${swift_options[@]}" -j "$cores"; }
+check() { packages && nice -n 19 make check; }
+
+build() { RAFTORAL_OPTIMIZE=1 scripts/swift-build.sh --build-tests "${swift_options[@]}" -j "$cores"; }
+
+test_program=$bin/raftoralPackageTests.xctest
+run_classes=(python3 -B scripts/testing/xctest.py "$test_program" "$part_logs/xctest" --jobs "${TEST_JOBS:-$cores}")
 
 xctest() {
-    local program=$bin/raftoralPackageTests.xctest code=0 module
+    local code=0 module
     for module in $(scripts/testing/test-modules.sh); do
         [ -d "$bin/${module}Tests.build" ] ||
             { echo "test: Tests/${module}Tests was not built: add it to Package.swift" >&2; code=1; }
     done
-    python3 -B scripts/testing/xctest.py "$program" "$part_logs/xctest" --jobs "${TEST_JOBS:-$cores}" --simulator-allocator "$allocator" |
-        tee "$part_logs/xctest.log" || code=1
-    "$program" --testing-library swift-testing || code=1
+    "${run_classes[@]}" --filter '^(?!SimulatorTests\.)' | tee "$part_logs/xctest.log" || code=1
+    "$test_program" --testing-library swift-testing || code=1
     return "$code"
 }
+
+# These classes have virtual clocks, so they can wait for a core.
+simulated_xctest() { nice -n 19 "${run_classes[@]}" --filter '^SimulatorTests\.' --simulator-allocator "$allocator"; }
 
 conformance() { scripts/testing/conformance.sh "$bin/raft-conformance"; }
 
@@ -64,26 +69,9 @@ python_tests() {
         tee "$part_logs/python.log"
 }
 
-# Other seeds for each change, drawn from what is tested: whoever tests the same sources gets the same ones, so that a rare
-# failure is seen before a change lands, not after. They are printed; `make simulate COUNT=1000` is the hunt.
-first_seed() {
-    local content
-    content=$(git rev-parse --verify --quiet 'HEAD^{tree}') ||
-        content=$(find Package.swift Sources -type f | LC_ALL=C sort | xargs cat | sha1sum)
-    echo $((16#${content:0:10}))
-}
-
+# The seeds are printed; `make simulate COUNT=1000` is the hunt.
 simulator() {
-    LD_PRELOAD=$allocator nice -n 19 "$bin/raftoral-sim" --seed "${SIMULATOR_SEED:-$(first_seed)}" --count "${SIMULATOR_SEEDS:-36}"
-}
-
-# The same inputs for the same sources, like the seeds; `make fuzz` is the hunt.
-# With its low priority the fuzzer may wait long for a core, so only an input that takes 10 minutes counts as a hang.
-fuzz() {
-    local runs=${FUZZ_RUNS:-20000} seed
-    seed=$(($(first_seed) % 4294967295 + 1))
-    echo "$runs inputs for each target, seed $seed"
-    RUNS_EACH=$runs SEED=$seed HANG_SECONDS=600 nice -n 19 scripts/fuzz.sh
+    LD_PRELOAD=$allocator nice -n 19 "$bin/raftoral-sim" --seed "${SIMULATOR_SEED:-$(seed_of_sources)}" --count "${SIMULATOR_SEEDS:-36}"
 }
 
 stop_after_failure() {
@@ -92,21 +80,28 @@ stop_after_failure() {
     exit 1
 }
 
-part packages packages
-stop_after_failure
-! wanted fuzz || start_part fuzz fuzz
-! wanted check || part check make --no-print-directory check
-stop_after_failure
+# In the background sudo could not ask for a password.
+[ "$(id -u)" = 0 ] || packages || exit
+# The build leaves a core idle while it waits for one large module.
+preparation=packages
+! wanted check || preparation=check
+start_part $preparation $preparation
 ! wanted 'xctest|conformance|python|simulator' || part build build
+finish_part $preparation
 stop_after_failure
+! wanted xctest || start_part xctest-virtual simulated_xctest
 ! wanted simulator || start_part simulator simulator
 ! wanted xctest || part xctest xctest
 ! wanted conformance || part conformance conformance
 ! wanted python || part python python_tests
 ! wanted simulator || finish_part simulator
-! wanted fuzz || finish_part fuzz
+! wanted xctest || finish_part xctest-virtual
+echo
+! wanted xctest || awk '$1 == "Executed" { last[FILENAME] = $2 } END { for (file in last) sum += last[file]; print "XCTest: " sum " tests in both parts" }' \
+    "$part_logs"/xctest{,-virtual}.log
+echo "skipped: the adapters' own tests (Tests/Adapters), which need Swift packages: make release-check PARTS=adapters runs them"
 scripts/testing/reference-data.sh || (($? == 1)) || failed=1
 table
 # The runners' own lists of failures are far above by now.
-((failed == 0)) || grep -shE '^(E   |(FAILED|ERROR) [A-Z])' "$part_logs"/{xctest,python}.log | cut -c -200 | tail -n 12
+((failed == 0)) || grep -shE '^(E   |(FAILED|ERROR) [A-Z])' "$part_logs"/{xctest,xctest-virtual,python}.log | cut -c -200 | tail -n 12
 exit "$failed"

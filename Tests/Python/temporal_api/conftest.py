@@ -4,12 +4,13 @@ import pytest
 from google.protobuf import descriptor_pb2
 from grpc_tools import protoc
 
-from temporal_api.declared_fields import FOLDER
-
 
 @pytest.fixture(scope="module")
 def declared(tmp_path_factory):
     """The fields of proto/temporal, by the full name of their message and their number."""
+    # Not at the top: pytest may load this file before the generated code exists.
+    from temporal_api.declared_fields import FOLDER
+
     out = tmp_path_factory.mktemp("fields") / "descriptors"
     assert protoc.main(["protoc", f"-I{FOLDER}", f"--descriptor_set_out={out}", *map(str, sorted(FOLDER.glob("*.proto")))]) == 0
     fields = {}

@@ -17,6 +17,8 @@ import raftoral_pb2 as pb
 from access.certificates import server_flags
 from faults.workflow_load import Load, check_results, check_values
 from membership.equal_nodes import Site, says
+from sharding.groups import wait_until_in_step
+from support.commands import succeed
 from support.nodes import PATIENCE, failure, leader_and_followers, wait_for
 
 STARTS = int(os.environ.get("RAFTORAL_EQUAL_STARTS", "1"))
@@ -115,7 +117,8 @@ def test_further_nodes_wait_join_and_return_after_their_removal(processes):
     site.settle()
     assert site.nodes[3].status().node_id == 4
     site.kill(3)
-    wait_for("the removal", lambda: processes.run("cluster", "remove", 4, "--address", site.nodes[0].address)[0] == 0)
+    wait_until_in_step(*site.nodes)
+    succeed(processes, "cluster", "remove", 4, "--address", site.nodes[0].address)
     site.settle()
 
     def returns():

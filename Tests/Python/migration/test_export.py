@@ -156,7 +156,8 @@ def test_a_move_stops_at_the_released_copy_of_a_rehearsal(old, new, tmp_path, re
     for flags in (["--check"], [], []):
         assert "delete the copy" in new.take("move.jsonl", *flags, code=1)["problems"][0]["message"]
     new["order"].call("DeleteWorkflowExecution", workflow_execution={"workflow_id": "order"})
-    wait_for("the import succeeds", lambda: new.processes.run("import", "--from", "move.jsonl", *new.flags)[0] == 0)
+    wait_for("the copy is deleted", lambda: new.processes.run("import", "--from", "move.jsonl", "--check", *new.flags)[0] == 0)
+    new.take("move.jsonl")
     assert any(event.HasField("workflow_execution_signaled_event_attributes") for event in new.events("order"))
     assert counts(new.take("move.jsonl")) == counts(new.take("move.jsonl")) == (0, 0, 0)
 
@@ -180,7 +181,8 @@ def test_a_move_stops_at_an_expired_child_that_its_parent_waits_for(old, new, pr
     old.run("export", "--undo", "--yes")
     old["parent"].history(having="child_workflow_execution_completed")
     old.run("export", "--move", "--out", "again.jsonl")
-    wait_for("the import succeeds", lambda: processes.run("import", "--from", "again.jsonl", *new.flags)[0] == 0)
+    wait_for("the copy is deleted", lambda: processes.run("import", "--from", "again.jsonl", "--check", *new.flags)[0] == 0)
+    new.take("again.jsonl")
     new["parent"].history(having="child_workflow_execution_completed")
 
 

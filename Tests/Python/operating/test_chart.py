@@ -16,7 +16,6 @@ from cryptography.hazmat.primitives.asymmetric import padding, rsa
 
 from operating.chart import CHART, POD_DOMAIN, commands, helm, wait_for_members
 from operating.pods import Kubelet
-from sharding.groups import change_groups
 from support.nodes import wait_for
 
 SHARED = {
@@ -102,7 +101,7 @@ class Release:
 
     def split(self):
         """Moves `default` to node 2, and returns the id of its group."""
-        return json.loads(change_groups(lambda: self.run("group", "split", 1, "--namespace", "default", "--nodes", 2, "-o", "json")))["groupID"]
+        return json.loads(self.raftoral("group", "split", 1, "--namespace", "default", "--nodes", 2, "-o", "json"))["groupID"]
 
     def get(self, path, token, host="raftoral.flows.svc"):
         tls = ssl.create_default_context(cafile=self.kubelet.directory / "desk/ca.crt")

@@ -1,7 +1,6 @@
 """A cluster of real nodes that grows beyond one workflow group."""
 
 import os
-import re
 import time
 
 import groups_pb2 as pb
@@ -9,9 +8,6 @@ import groups_pb2_grpc as rpc
 import grpc
 
 from support.nodes import PATIENCE, wait_for
-
-# A change of the groups or their members fails with these words, and has no effect, when a node stands still for a few seconds.
-SLOW_NODE = re.compile("does not answer|has not completed its start|did not form a group within|living voters")
 
 
 def answered(call):
@@ -40,16 +36,19 @@ def wait_until_equal(call, expected):
     repeat(call, lambda result: result == expected)
 
 
-def change_groups(run):
-    """Returns the output of a command, which is repeated if a slow node fails it. `run` gives the exit code and both outputs."""
-    for _ in range(5):
-        code, out, err = run()
-        if code == 0 or not SLOW_NODE.search(err):
-            break
-        print("the command is repeated:", err)
-        time.sleep(1.5)
-    assert code == 0, out + err
-    return out
+def wait_until_in_step(*nodes):
+    """Waits until the nodes follow one leader of group 0 and have all its entries. A change of members counts only on such nodes."""
+
+    def are_in_step():
+        views = {id_of(node): node.group(0) for node in nodes}
+        leaders = {view.leader_node_id for view in views.values()}
+        indexes = {index for view in views.values() for index in (view.applied_index, view.last_index)}
+        if len(leaders) > 1 or 0 in leaders or len(indexes) > 1:
+            return False
+        leading = views.get(leaders.pop())
+        return leading is None or all(each.match_index in indexes for each in leading.replicas if each.node_id in views)
+
+    answered(are_in_step)
 
 
 def listed(node, group=0):
@@ -104,7 +103,7 @@ class Groups:
         return out
 
     def change(self, *words):
-        return change_groups(lambda: self.run(*words, "--timeout", PATIENCE // 2))
+        return self.command(*words, "--timeout", PATIENCE // 2)
 
     def wait_until_steady(self, *spares, only_group=None):
         """Waits until idle groups have applied all entries, and group 0 has all its voters. Before that, one loss may end a majority."""
@@ -132,6 +131,7 @@ class Groups:
     def add(self, *namespaces, count=1):
         """Returns the id of a new group, which has these new namespaces."""
         nodes = self.spares(count)
+        wait_until_in_step(self.entry, *nodes)
         self.change("group", "add", "--nodes", node_ids(nodes))
         group = self.adopt(nodes)
         for name in namespaces:
@@ -148,9 +148,10 @@ class Groups:
         return self.split(source, *namespaces, flag="--halve", **options)
 
     def split(self, source, *namespaces, count=1, nodes=None, flag="--namespace"):
-        """Returns the id of the new group. A busy machine may miss the 5 s of a split, and each abort uses up an id."""
+        """Returns the id of the new group."""
         nodes = nodes or self.spares(count)
         named = [word for name in namespaces for word in (flag, name)]
+        wait_until_in_step(self.entry, *nodes)
         self.change("group", "split", source, *named, "--nodes", node_ids(nodes))
         return self.adopt(nodes)
 

@@ -10,12 +10,14 @@ from concurrent.futures import ThreadPoolExecutor
 import grpc
 import pytest
 import raftoral_pb2 as pb
+from groups_pb2 import SplitGroupRequest
+from groups_pb2_grpc import GroupServiceStub
 from temporalio.client import Client
 from temporalio.worker import Worker
 
 from compatibility import stored_features, stored_runs
 from faults.order_clients import Shop
-from sharding.groups import Groups, listed, node_ids, repeat
+from sharding.groups import Groups, id_of, listed, node_ids, wait_until_in_step
 from support.nodes import PATIENCE, wait_for
 from support.temporal_player import Player
 from support.temporal_workload import Order, act
@@ -73,19 +75,14 @@ def test_no_call_of_an_sdk_fails_while_its_namespace_moves(processes, entry, fla
 def test_the_nodes_of_an_aborted_split_serve_in_the_next(processes):
     groups = Groups(processes, 3)
     spares = groups.spares(3)
-    ids = node_ids(spares)
-
-    def plan():
-        """The stopped node keeps the plan from its commit. If the cluster misses it first, there is no plan, and all begins again."""
-        spares[2].send(signal.SIGCONT)
-        # A new node must have all entries of group 0.
-        groups.wait_until_steady(*spares, only_group=0)
-        spares[2].send(signal.SIGSTOP)
-        return groups.run("group", "split", 1, "--namespace", "default", "--nodes", ids, "--no-wait")
+    plan = SplitGroupRequest(group_id=1, namespaces=["default"], node_ids=map(id_of, spares))
 
     def abort_and_split():
-        code, out, err = repeat(plan, lambda outcome: "does not answer" not in outcome[2])
-        assert code == 0, out + err
+        groups.wait_until_steady(*spares, only_group=0)
+        wait_until_in_step(*groups.nodes, *spares)
+        # The stopped node keeps the plan from its commit. The cluster misses it after 2 s, so no time goes into starting a command.
+        spares[2].send(signal.SIGSTOP)
+        GroupServiceStub(groups.entry.channel).SplitGroup(plan, timeout=PATIENCE)
         wait_for("the others have caught up", lambda: len(listed(groups.entry, 2)[2].split.caught_up_node_ids) == 2)
         groups.command("group", "abort", 2)
         spares[2].send(signal.SIGCONT)
@@ -101,6 +98,7 @@ def test_the_list_shows_that_a_halving_waits_for_a_batch_job(processes):
     groups = Groups(processes)
     spares = groups.spares(1)
     groups.command("batch", "start", "cancel", "--id", "a", "--id", "b", "--rate", 0.0001, "--job", "slow", "--reason", "test", "--yes")
+    wait_until_in_step(groups.entry, *spares)
     groups.change("group", "split", 1, "--halve", "default", "--nodes", node_ids(spares), "--no-wait")
     wait_for("the list shows the wait", lambda: "until the batch jobs of 'default' end" in groups.command("group", "list"))
     groups.command("batch", "stop", "slow", "--reason", "test")

@@ -8,7 +8,7 @@ import groups_pb2_grpc as rpc
 import pytest
 from raftoral_pb2 import ClusterStatusRequest
 
-from sharding.groups import Groups, answered, id_of, listed, repeat
+from sharding.groups import Groups, id_of, listed, repeat, wait_until_in_step
 from storage.data_files import data, flip
 from support.nodes import PATIENCE, failure, wait_for
 
@@ -51,8 +51,10 @@ def test_the_commands_for_members_work_through_a_node_of_another_group(processes
     flags = ("--bootstrap-expect", 1, "--peers", groups.entry.address, "--group", 2, "--zone", "west")
     second = processes.node(*flags).wait_until_running()
     wait_until_group_is(groups, 2, [first, second])
-    # A leader gives a transfer up after an election timeout.
-    repeat(lambda: groups.command("cluster", "transfer-leader", id_of(second)), lambda _: second.group(2).leader_node_id == id_of(second))
+    # A leader gives a transfer up if the other node does not catch up within an election timeout.
+    groups.wait_until_steady(second)
+    groups.command("cluster", "transfer-leader", id_of(second))
+    wait_for("the second node leads", lambda: second.group(2).leader_node_id == id_of(second))
 
     [spare] = groups.spares(1)
     groups.wait_until_steady(second, spare)
@@ -78,6 +80,7 @@ def test_a_removal_that_would_stop_another_group_is_refused(processes):
 
     wait_for("nobody hears the lost node", is_silent)
     check_refusal(groups, "group 2 would have 1 living voters of 2", "cluster", "remove", id_of(needed))
+    wait_until_in_step(*(node for node in groups.nodes if node.is_running))
     groups.change("cluster", "remove", lost_id)
 
 
@@ -85,12 +88,10 @@ def test_requests_for_groups_are_checked_and_can_be_repeated(processes):
     groups = Groups(processes)
     [spare] = groups.spares(1)
     service, nodes = rpc.GroupServiceStub(groups.entry.channel), [id_of(spare)]
+    groups.wait_until_steady(spare)
 
     def outcome(method, request):
-        def send():
-            return method.future(request, timeout=PATIENCE)
-
-        return answered(lambda: repeat(send, lambda call: "does not answer" not in call.details()).result())
+        return method(request, timeout=PATIENCE)
 
     for method, request, words in [
         (service.AddGroup, pb.AddGroupRequest(), "needs 3 spare nodes"),

@@ -10,11 +10,11 @@ import pytest
 from nexus import http_scenes, operation_scenes
 from nexus.bank_operations import RESULT, SUCCEEDED, connect, start_async, states
 from nexus.nexus_player import NexusPlayer
-from sharding.groups import Groups, repeat
+from sharding.groups import Groups, repeat, wait_until_in_step
 from storage.data_files import data
 from support.http_client import send
 from support.nodes import PATIENCE, Processes, wait_for
-from support.temporal_player import Player
+from support.temporal_player import Player, Refusal
 from support.url_server import URLServer
 
 Code = grpc.StatusCode
@@ -43,9 +43,13 @@ def listed(p):
     return {each.namespace_info.name: each.namespace_info for each in p.until(lambda _: True, "ListNamespaces").namespaces}
 
 
-def register_patiently(p, name, group, **fields):
+def register_when_steady(shared, p, name, group, **fields):
     """A group that is silent for 3 s gets no namespace."""
-    repeat(lambda: register(p, name, group, **fields), lambda outcome: "nothing is registered" not in getattr(outcome, "message", ""))
+    groups, spare = shared
+    wait_until_in_step(*groups.nodes, spare)
+    groups.leader(group)
+    outcome = register(p, name, group, **fields)
+    assert not isinstance(outcome, Refusal), outcome
 
 
 @pytest.mark.parametrize(
@@ -91,7 +95,7 @@ def test_a_namespace_of_another_group_is_registered_described_and_deleted(shared
     groups, spare = shared
     p = NexusPlayer(spare.channel, "post", "post")
     assert [register(p, "post", group).code for group in ("two", 0, 99)] == [Code.INVALID_ARGUMENT] * 2 + [Code.FAILED_PRECONDITION]
-    register_patiently(p, "post", 2, description="letters")
+    register_when_steady(shared, p, "post", 2, description="letters")
     assert (groups.owner("post"), register(p, "post", 1).code) == (2, Code.ALREADY_EXISTS)
     groups.command("namespace", "update", "post", "--email", "a@example.com")
     infos = repeat(lambda: listed(p), lambda found: "does not answer" not in str(found))
@@ -108,7 +112,7 @@ def test_a_namespace_of_another_group_is_registered_described_and_deleted(shared
     assert p.kinds() == ["scheduled", "started", "failed"]
     assert p.attempt("DescribeNamespace", namespace="post").code == Code.NOT_FOUND
     third = list(groups.members)[2]
-    register_patiently(p, "post", third)
+    register_when_steady(shared, p, "post", third)
     assert groups.owner("post") == third
     assert listed(p)["post"].id != info.id
 

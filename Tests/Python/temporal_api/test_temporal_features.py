@@ -9,7 +9,7 @@ from support.nodes import PATIENCE
 from support.reference_data import reference_folder
 
 GROUPS = {"versioning", "nexus", "http", "activities", "pause"}
-# These cases compare durations, which a busy machine spoils. So one that fails gets a second attempt, alone.
+# These cases compare durations, and the workers of all cases share one event loop. So these run one at a time.
 TIMED_GROUPS = {"queues", "schedules"}
 # One task of a case adds to the set `polled` by `|=` while another iterates over it, which Python refuses. With a frozen set, `|=`
 # makes a new one.
@@ -35,13 +35,15 @@ def test_features(processes):
     groups = {name: group for group, name in map(str.split, listed.splitlines()) if group in GROUPS | TIMED_GROUPS}
     assert len(groups) >= 49
 
-    def failures(*names):
+    def failures(chosen, at_once):
+        names = [name for name, group in groups.items() if group in chosen]
         done = subprocess.run(
-            [sys.executable, "-B", "-c", RUNNER, program.parent, node.address, *names], env={**os.environ, "PATIENCE": str(PATIENCE)},
+            [sys.executable, "-B", "-c", RUNNER, program.parent, node.address, *names],
+            env={**os.environ, "PATIENCE": str(PATIENCE), "AT_ONCE": str(at_once)},
             cwd=processes.directory, capture_output=True, text=True, check=False, timeout=900,
         )  # fmt: skip
-        failed = {line.split()[2]: line for line in done.stdout.splitlines() if line.startswith("FAIL")}
+        failed = [line for line in done.stdout.splitlines() if line.startswith("FAIL")]
         assert done.stdout.splitlines()[-1:] == [f"{len(names) - len(failed)} passed, {len(failed)} failed"], done.stderr[-3000:]
         return failed
 
-    assert [line for name, line in failures(*groups).items() if groups[name] not in TIMED_GROUPS or failures(name)] == []
+    assert failures(TIMED_GROUPS, at_once=1) + failures(GROUPS, at_once=4) == []

@@ -1,4 +1,4 @@
-"""The cluster of `make everything SPLITS=1`: its namespaces are moved and halved, and a node dies at each step of a split."""
+"""The cluster of `make stress NAME=everything SPLITS=1`: its namespaces are moved and halved, and a node dies at each step of a split."""
 
 import asyncio
 import contextlib

@@ -1,12 +1,10 @@
 """Kills nodes under clients of Temporal's SDK."""
 
 import asyncio
-import os
 import time
 
 from temporalio.service import RPCError, RPCStatusCode
 
-KILLS = int(os.environ.get("RAFTORAL_TEMPORAL_KILLS", "4"))
 # What a client sees while a leader is chosen.
 PASSING = {RPCStatusCode.UNAVAILABLE, RPCStatusCode.DEADLINE_EXCEEDED, RPCStatusCode.CANCELLED, RPCStatusCode.UNKNOWN}
 
@@ -23,8 +21,8 @@ async def persist(call):
             await asyncio.sleep(0.05)
 
 
-async def kill_nodes(processes, nodes, flags, chance, done):
-    for _ in range(KILLS):
+async def kill_nodes(processes, nodes, flags, chance, done, count=4):
+    for _ in range(count):
         await asyncio.sleep(chance.uniform(0.5, 2.5))
         place = chance.randrange(len(nodes))
         nodes[place].process.kill()

@@ -1,7 +1,7 @@
 """Nodes die by kill -9 while a deployment ramps to the next version and back, and its workflows call Nexus operations in another
 namespace: no pinned run meets another version, every operation starts one handler, and every result arrives once.
 
-RAFTORAL_DEPLOY_CALLERS and RAFTORAL_DEPLOY_KILLS make it longer: `make kills-deploy` does 2,000 workflows and 20 kills.
+RAFTORAL_DEPLOY_CALLERS and RAFTORAL_DEPLOY_KILLS make it longer: `make stress NAME=kills-deploy` does 2,000 workflows and 20 kills.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""All features together, with the Python SDK, on three nodes with the smallest memory: `make everything`.
+"""All features together, with the Python SDK, on three nodes with the smallest memory: `make stress NAME=everything`.
 
 Stories with known outcomes run side by side. Meanwhile nodes are killed, frozen, made to evict their runs and restarted all at once.
 One is replaced by an empty one. In the middle the cluster is destroyed and restored from a backup, while its workers keep running.
@@ -141,7 +141,7 @@ async def supervise(cluster):
         await workers.stop()
 
 
-@pytest.mark.skipif(not SECONDS, reason="RAFTORAL_EVERYTHING_SECONDS is not set: make everything")
+@pytest.mark.skipif(not SECONDS, reason="RAFTORAL_EVERYTHING_SECONDS is not set: make stress NAME=everything")
 def test_every_story_has_its_outcome_and_the_replicas_agree(processes):
     print("seed", SEED)
     cluster = (ClusterWithStandbys if PROMOTES else ClusterWithSplits if SPLITS else Cluster)(processes, random.Random(SEED))

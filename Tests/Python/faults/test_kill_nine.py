@@ -5,7 +5,7 @@ A killed process leaves to its files what it has written, synchronized or not: l
 for the fake disks of `NodeCrashTests`.
 
 RAFTORAL_SEED repeats a run's choices (not its timing); RAFTORAL_KILL_ROUNDS makes it longer or shorter, and tells how far
-it is: `make kills` does 200 rounds with one node and 200 with three.
+it is: `make stress NAME=kills` does 200 rounds with one node and 200 with three.
 """
 
 import os

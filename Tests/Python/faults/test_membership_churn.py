@@ -1,6 +1,6 @@
 """Members come, go, die, are replaced and move while clients write: nothing acknowledged is lost, and nothing gets stuck.
 
-RAFTORAL_CHURN_SEED repeats a run's choices (not its timing); RAFTORAL_CHURN_ROUNDS makes it longer: `make churn`.
+RAFTORAL_CHURN_SEED repeats a run's choices (not its timing); RAFTORAL_CHURN_ROUNDS makes it longer: `make stress NAME=churn`.
 """
 
 import os

@@ -1,7 +1,7 @@
 """An order service in Swift, whose nodes die by kill -9 all the time: every order ends, each is charged once, and refunded exactly
 when it does not come to its end.
 
-RAFTORAL_ORDERS and RAFTORAL_ORDER_KILLS make it longer: `make kills-orders` does 10,000 orders and 100 kills.
+RAFTORAL_ORDERS and RAFTORAL_ORDER_KILLS make it longer: `make stress NAME=kills-orders` does 10,000 orders and 100 kills.
 """
 
 import collections

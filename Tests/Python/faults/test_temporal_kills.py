@@ -1,7 +1,7 @@
 """Ordinary Temporal workers while nodes die by kill -9: every order ends with the right result, the effect of each activity is
 there, and no signal is lost or doubled.
 
-RAFTORAL_TEMPORAL_ORDERS and RAFTORAL_TEMPORAL_KILLS make it longer: `make kills-temporal` does 2,000 orders and 20 kills.
+RAFTORAL_TEMPORAL_ORDERS and RAFTORAL_TEMPORAL_KILLS make it longer: `make stress NAME=kills-temporal` does 2,000 orders and 20 kills.
 """
 
 import asyncio
@@ -20,6 +20,7 @@ from support.nodes import PATIENCE
 from support.temporal_workload import Balancer, Order, act, effects
 
 ORDERS = int(os.environ.get("RAFTORAL_TEMPORAL_ORDERS", "150"))
+KILLS = int(os.environ.get("RAFTORAL_TEMPORAL_KILLS", "4"))
 
 
 async def order(client, name):
@@ -60,7 +61,7 @@ def test_kills_under_temporal_workers(processes, flags):
         address = await balancer.start()
         clients = [await Client.connect(address) for _ in range(3)]
         done = asyncio.Event()
-        killer = asyncio.create_task(kill_nodes(processes, nodes, flags, random.Random(1), done))
+        killer = asyncio.create_task(kill_nodes(processes, nodes, flags, random.Random(1), done, KILLS))
         others = [asyncio.create_task(crowd(address, done))] if flags else []
         names = [f"order-{number}" for number in range(ORDERS)]
         limit = asyncio.Semaphore(50)

@@ -11,7 +11,7 @@ from manual.documents import DOCUMENTS, lines_of_blocks
 from support.namespaces import Machines
 from support.nodes import Output, wait_for
 from support.reference_data import REPOSITORY
-from tooling.make import make
+from tooling.make import RELEASED_TARGETS, make, names_in
 
 MAKEFILE = (REPOSITORY / "Makefile").read_text()
 # The smallest form of the targets that run our programs.
@@ -19,7 +19,7 @@ SMALLEST = {
     "simulate": ["COUNT=1", "SEED=1"],
     "simulate-speed": ["SECONDS=5"],
 }
-# Targets that run a file of this folder for longer, with the setting that each variable of `make` becomes.
+# Targets that run a file of Tests/Python for longer, with the setting that each variable of `make` becomes.
 LONGER = {
     "kills": ("faults/test_kill_nine.py", {"ROUNDS": "RAFTORAL_KILL_ROUNDS", "SEED": "RAFTORAL_SEED"}),
     "churn": ("faults/test_membership_churn.py", {"ROUNDS": "RAFTORAL_CHURN_ROUNDS", "SEED": "RAFTORAL_CHURN_SEED"}),
@@ -33,9 +33,9 @@ LONGER = {
 # Covered by `make test` itself, by test_cluster_script.py, by test_contributor_loop.py and by tests below; the rest run no
 # program of ours.
 ELSEWHERE = {
-    "test", "quick", "check", "build", "fuzz", "test-raft-conformance", "cluster", "failover", "cluster-stop", "certs",
+    "test", "quick", "check", "build", "fuzz", "cluster", "failover", "cluster-stop", "certs",
 }
-NO_PROGRAM = {"help", "deps", "format", "proto", "clean", "public-api", "reference", "bench-chart"}
+NO_PROGRAM = {"help", "deps", "format", "proto", "clean", "public-api", "reference"}
 
 
 @pytest.mark.parametrize("target", SMALLEST)
@@ -52,7 +52,7 @@ def test_a_target_selects_its_tests_and_passes_its_settings(program, target):
     words = [f"{variable}={value}" for variable, value in values.items()]
     done = make(program, target, *words, PYTEST_ADDOPTS="--collect-only", RAFTORAL="")
     assert done.returncode == 0, done.stdout + done.stderr
-    assert set(re.findall(r"(\w+\.py)::", done.stdout)) == {file}
+    assert set(re.findall(r"(\w+/\w+\.py)::", done.stdout)) == {file}
     assert f"RAFTORAL={program.parent}/raftoral" in done.stdout.split()
     for variable, setting in settings.items():
         assert f"{setting}={values[variable]}" in done.stdout.split()
@@ -72,7 +72,16 @@ def test_every_target_is_covered():
     assert targets - set(SMALLEST) - set(LONGER) - ELSEWHERE - NO_PROGRAM - released == {"release-check"}
     for document in DOCUMENTS:
         named = re.findall(r"(?:`|^)(?:\w+ -\w+ \d+ )?make ([a-z][a-z-]*)[^`\n]*(?:`|$)", document.read_text(), re.MULTILINE)
-        assert set(named) - {"it"} <= targets, document
+        assert set(named) - {"it"} <= targets | RELEASED_TARGETS, document
+
+
+@pytest.mark.parametrize(("target", "exempt"), [("bench", "chart"), ("stress", "kills")])
+def test_every_name_of_a_target_is_covered(target, exempt):
+    """`chart` runs no program of ours, and `kills` is a part of `crash`."""
+    named = re.compile(rf"make {target} NAME=([a-z-]+)")
+    assert set(named.findall((REPOSITORY / "scripts/release-check.sh").read_text())) | {exempt} == names_in(target)
+    for document in DOCUMENTS:
+        assert set(named.findall(document.read_text())) <= names_in(target), document
 
 
 def test_programs_and_scripts_that_documents_name_exist(program):
@@ -80,7 +89,7 @@ def test_programs_and_scripts_that_documents_name_exist(program):
         text = document.read_text()
         for name in re.findall(r"scripts/[a-z/-]+\.sh", text):
             assert (REPOSITORY / name).exists(), f"{document}: {name}"
-        for name in re.findall(r"swift run (?:-c release )?([a-z][a-z-]+)", text):
+        for name in re.findall(r"swift run (?:-c release |--disable-default-traits )*([a-z][a-z-]+)", text):
             assert (program.parent / name).exists(), f"{document}: swift run {name}"
 
 

@@ -1,7 +1,7 @@
 """Scenarios of the official Python SDK begin on Temporal's server, are moved by `raftoral import`, and end with the same outcome.
 
 RAFTORAL_IMPORT_SCENARIOS has patterns of their names, and RAFTORAL_IMPORT_POINTS says after how many of its steps each is moved.
-`make import-scenarios` moves all.
+`make stress NAME=import-scenarios` moves all.
 """
 
 import asyncio

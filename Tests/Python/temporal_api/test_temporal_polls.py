@@ -1,7 +1,7 @@
 """Polls as official clients make them: 50 at once on one connection, some of them empty until their deadlines. The connection is
 never cut.
 
-RAFTORAL_TEMPORAL_POLLS says how many; `make polls-temporal` makes 10,000 of each client.
+RAFTORAL_TEMPORAL_POLLS says how many; `make stress NAME=polls-temporal` makes 10,000 of each client.
 """
 
 import os

@@ -67,7 +67,7 @@ def test_a_mistake_is_named(tmp_path, name, old, new, message):
         ("import RaftoralRaft\nuv_run(loop)\n", "outside of Reactor"),
         ("import RaftoralRaft\ntry! open()\n", "'try!' traps"),
         ("import RaftoralRaft\ncommand._dumpHelp()\n", "'._dumpHelp' is underscored"),
-        ("import RaftoralRaft\nlogger.info(line)\n", "passes the rate limit"),
+        ("import RaftoralRaft\nlogger(.info, line)\n", "passes the rate limit"),
     ],
 )
 def test_imports_and_calls_follow_the_rules(tmp_path, code, message):

@@ -14,8 +14,9 @@ import tempfile
 import time
 import urllib.request
 
-import cluster as peers
 from harness.measure import ROOT, Load, Server, body, field, frame, print_circumstances, table, wait_until
+
+from replication import cluster as peers
 
 ENDED = int(os.environ.get("RAFTORAL_BENCH_ENDED", "1000000"))
 RUNNING = int(os.environ.get("RAFTORAL_BENCH_RUNNING", "10000"))
@@ -74,7 +75,7 @@ def count_in_backup(port, directory):
     subprocess.run([PROGRAM, "backup", "--address", f"127.0.0.1:{port}", "--out", path], check=True,
                    stdout=subprocess.DEVNULL)
     with sqlite3.connect(path) as database:
-        rows = dict(database.execute("SELECT status, count(*) FROM runs GROUP BY status"))
+        rows = dict(database.execute("SELECT status, count(*) FROM executions GROUP BY status"))
     os.unlink(path)
     return rows
 

@@ -19,6 +19,6 @@ fi
 echo "build-peers: building the echo server of grpc-swift-2 (minutes, the first time)"
 log=Benchmarks/.build/grpc-swift.log
 if ! swift build -c release --package-path Benchmarks/transport/grpc-swift 2>&1 | tee "$log"; then
-    grep -q 'error: Failed to clone repository' "$log"
+    grep -qE 'error: (Failed to clone repository|Git command|Couldn.t fetch updates)' "$log"
     echo "skipped: grpc-swift-2: its Swift packages cannot be fetched"
 fi

@@ -17,7 +17,7 @@ build_release() { # COMMIT FOLDER
     # Releases up to 0.4.0 have no traits, and always need their packages.
     if grep -q 'enabledTraits' "$2/source/Package.swift"; then places+=(--disable-default-traits); fi
     swift build "${places[@]}" --product raftoral 2>&1 | tee "$2/log" && return
-    grep -q 'error: Failed to clone repository' "$2/log" || exit 1
+    grep -qE 'error: (Failed to clone repository|Git command|Couldn.t fetch updates)' "$2/log" || exit 1
     echo "the Swift packages of ${1:0:8} cannot be fetched: pass its built program (docs/internals/testing.md#releases)" >&2
     exit 77
 }

@@ -19,11 +19,12 @@ for headers in "$PWD"/{CSystemShims,Sources,Sources/Generated}/*/include; do sea
 
 # A module can link to those before it.
 archives=()
-for folder in Model Access Runtime Raftoral; do
+for folder in Telemetry Model Access Runtime Raftoral; do
     module=Raftoral${folder#Raftoral}
     mkdir "$scratch/$module"
     swift symbolgraph-extract -module-name "$module" -target "$triple" "${search[@]}" -output-dir "$scratch/$module" \
-        -minimum-access-level public -skip-inherited-docs -emit-extension-block-symbols
+        -minimum-access-level public -skip-inherited-docs -emit-extension-block-symbols \
+        -experimental-allowed-reexported-modules=RaftoralAccess
     docc convert Sources/"$folder"/*.docc --additional-symbol-graph-dir "$scratch/$module" \
         --fallback-display-name "$module" --fallback-bundle-identifier "$module" --output-path "$scratch/$module.doccarchive" \
         --enable-experimental-external-link-support "${archives[@]/#/--dependency=}" --disable-parameters-and-returns-validation

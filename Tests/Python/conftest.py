@@ -67,7 +67,7 @@ def pytest_unconfigure(config):
 def program():
     path = pathlib.Path(os.environ["RAFTORAL"]).resolve()
     if not path.exists():
-        pytest.fail(f"{path} is missing: run 'swift build --product raftoral'")
+        pytest.fail(f"{path} is missing: run 'swift build --disable-default-traits --product raftoral'")
     return path
 
 

@@ -1,6 +1,7 @@
 """Running workflows of Python and Go workers come from Temporal's server, while the command and the leader die by kill -9.
 
-`make kills-import` runs this, with RAFTORAL_IMPORT_RUNS workflows and the program of Tests/GoWorker/moved in RAFTORAL_GO_WORKER.
+`make stress NAME=kills-import` runs this, with RAFTORAL_IMPORT_RUNS workflows and the program of Tests/GoWorker/moved in RAFTORAL_GO_WORKER.
+Without that program, a second Python worker takes its share.
 """
 
 import collections
@@ -31,10 +32,9 @@ LIMITS = ("frontend.rps", "frontend.namespaceRPS", "history.rps", "matching.rps"
 
 class Workers:
     def __init__(self, processes, role, place):
-        commands = {
-            "python": [sys.executable, pathlib.Path(__file__).with_name("moved_worker.py")],
-            "go": [os.environ["RAFTORAL_GO_WORKER"]],
-        }
+        python = [sys.executable, pathlib.Path(__file__).with_name("moved_worker.py")]
+        go = os.environ.get("RAFTORAL_GO_WORKER")
+        commands = {"python": [*python, "python"], "go": [go] if go else [*python, "go"]}
         self.programs = [Program([*words, role, place(sdk)], processes.directory) for sdk, words in commands.items()]
         processes.started += self.programs
 

@@ -1,4 +1,4 @@
-"""The worker of import_kills.py: `source ADDRESS`, `target ADDRESS`, or `replay FOLDER` with a history in each file.
+"""The worker of import_kills.py: its task queue, then `source ADDRESS`, `target ADDRESS`, or `replay FOLDER` with a history in each file.
 
 It prints the workflow id and the step whenever it executes an activity.
 """
@@ -18,7 +18,7 @@ from temporalio.common import RetryPolicy
 from temporalio.runtime import Runtime, TelemetryConfig
 from temporalio.worker import Replayer, Worker
 
-ROLE, PLACE = sys.argv[1:]
+QUEUE, ROLE, PLACE = sys.argv[1:]
 TIMEOUT = {"start_to_close_timeout": timedelta(seconds=20)}
 
 
@@ -71,7 +71,7 @@ class Moved:
         elif kind == "retry":
             value = await workflow.execute_activity(retried, retry_policy=RetryPolicy(duration, 1.0), **TIMEOUT)
         elif kind in ("done", "queued"):
-            value = await once("first", "python" if kind == "done" else "python-target")
+            value = await once("first", QUEUE if kind == "done" else f"{QUEUE}-target")
         elif kind == "parent":
             child = await workflow.start_child_workflow(
                 "Moved", args=["waits", 0, 0], id=f"{name}-child", parent_close_policy=workflow.ParentClosePolicy(policy)
@@ -80,7 +80,7 @@ class Moved:
         if child:
             await child.signal("finish")
             value = await child
-        return [value, await once("last", "python"), self.signals]
+        return [value, await once("last", QUEUE), self.signals]
 
     @workflow.signal
     def add(self, number):
@@ -108,8 +108,8 @@ async def work():
     client = await Client.connect(PLACE, runtime=Runtime(telemetry=TelemetryConfig(logging=None)))
     options = {"activities": [act_once, retried], "graceful_shutdown_timeout": timedelta(minutes=1)}
     async with (
-        Worker(client, task_queue="python", workflows=[Moved], **options),
-        Worker(client, task_queue=f"python-{ROLE}", **options),
+        Worker(client, task_queue=QUEUE, workflows=[Moved], **options),
+        Worker(client, task_queue=f"{QUEUE}-{ROLE}", **options),
     ):
         await stopped.wait()
 

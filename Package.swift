@@ -5,7 +5,7 @@ import PackageDescription
 /// module may also import Base and Telemetry. docs/internals/architecture.md says what the modules are for.
 let imports: KeyValuePairs = [
     "Base": "Glibc",
-    "Telemetry": "Logging Synchronization",
+    "Telemetry": "Logging Glibc Synchronization",
     "Raft": "",
     "Storage": "Raft CSQLite CChecksum CZstd Glibc",
     "StorageTesting": "Storage",
@@ -21,36 +21,37 @@ let imports: KeyValuePairs = [
     "ClusterClient": "Transport Protobuf Messages",
     "Router": "Transport Protobuf Messages Access",
     "Cluster":
-        "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging Synchronization",
+        "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Synchronization",
     "Archive": "Raft Storage Protobuf Messages Access ClusterClient Cluster CArchiveShims CZstd",
     "ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
-    "Web": "Transport Messages Access ProtoJSON Router Cluster Page Logging Glibc",
-    "Audit": "Transport Protobuf Messages Access ProtoJSON Router Cluster Reactor Logging",
+    "Web": "Transport Messages Access ProtoJSON Router Cluster Page Glibc",
+    "Audit": "Transport Protobuf Messages Access ProtoJSON Router Cluster Reactor",
     "Model": "Messages",
     "Runtime": "Messages Model FoundationEssentials Synchronization",
     "Engine": "Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model",
     "Workflows":
-        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck Logging",
+        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck",
     "Features":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows",
     "Legacy": "Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows",
     "Node":
-        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster Archive Workflows Features Legacy Logging Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster Archive Workflows Features Legacy Glibc",
     "Raftoral":
         "Raft Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Cluster Archive Model Runtime Engine Node Web Audit Reactor ObjectStores CoreMetrics Logging FoundationEssentials Glibc Synchronization",
-    "Testing": "Storage Reactor Cluster Raftoral Logging",
+    "Testing": "Storage Reactor Cluster Raftoral",
     "Tracing": "Runtime swift-distributed-tracing",
     "Lifecycle": "Raftoral ServiceLifecycle",
     "Transfer":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Access ClusterClient ProtoJSON Engine Glibc",
+    "Arguments": "FoundationEssentials Glibc",
     "ClientCommands":
-        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient ProtoJSON Engine Reactor Transfer ArgumentParser FoundationEssentials Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient ProtoJSON Engine Reactor Transfer Arguments FoundationEssentials Glibc",
     "CommandLine":
-        "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Node Reactor ObjectStores Raftoral Transfer ClientCommands ArgumentParser Logging FoundationEssentials Glibc Synchronization",
+        "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Node Reactor ObjectStores Raftoral Transfer ClientCommands Arguments FoundationEssentials Glibc Synchronization",
     "Simulator":
-        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Router Workflows Node Web Logging Foundation Glibc",
+        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Router Workflows Node Web Foundation Glibc",
     "SimulatorName": "Simulator",
-    "SimulatorCommand": "Simulator ArgumentParser Foundation",
+    "SimulatorCommand": "Simulator Arguments Foundation",
 ]
 
 /// Each folder Tests/NAMETests, and the modules that it needs besides NAME and those below it.
@@ -62,20 +63,23 @@ let tests: KeyValuePairs = [
     "Cluster": "", "Archive": "Reactor", "Engine": "EngineTrace",
     "Runtime": "Engine",
     "Workflows": "Reactor Features", "Features": "StorageTesting EngineTrace", "Legacy": "Features StorageTesting",
-    "Raftoral": "",
+    "Raftoral": "", "Arguments": "",
     "Testing": "subscription",
-    "Tracing": "Testing InMemoryTracing", "Lifecycle": "", "Simulator": "raftoral-sim transfers",
+    "Simulator": "raftoral-sim transfers",
 ]
 
+/// The modules of other packages. Only adapters import them, inside `#if TRAIT`.
 let libraries: [String: Target.Dependency] = [
-    "ArgumentParser": .product(name: "ArgumentParser", package: "swift-argument-parser"),
-    "CoreMetrics": .product(name: "CoreMetrics", package: "swift-metrics"),
-    "InMemoryTracing": .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
-    "Logging": .product(name: "Logging", package: "swift-log"),
-    "ServiceLifecycle": .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-    "swift-distributed-tracing": .product(name: "Tracing", package: "swift-distributed-tracing"),
+    "CoreMetrics": product("CoreMetrics", of: "swift-metrics", trait: "Metrics"),
+    "Logging": product("Logging", of: "swift-log", trait: "Logging"),
+    "ServiceLifecycle": product("ServiceLifecycle", of: "swift-service-lifecycle", trait: "Lifecycle"),
+    "swift-distributed-tracing": product("Tracing", of: "swift-distributed-tracing", trait: "Tracing"),
 ]
 let toolchain: Set = ["Dispatch", "Foundation", "FoundationEssentials", "Glibc", "Synchronization"]
+
+func product(_ name: String, of package: String, trait: String) -> Target.Dependency {
+    .product(name: name, package: package, condition: .when(traits: [trait]))
+}
 
 /// The name of a target must be unique in the whole package graph of a user, so that of a module has a prefix.
 func targetName(_ module: String) -> String {
@@ -152,8 +156,15 @@ let package = Package(
         .library(name: "RaftoralSimulator", targets: ["RaftoralSimulator", "Simulator"]),
         .executable(name: "raftoral", targets: ["raftoral"]),
     ],
+    // Each adds API for one package. Without them, a build fetches nothing: docs/swift/embedding.md.
+    traits: [
+        .trait(name: "Logging", description: "`logger:` arguments and `context.logger`, for swift-log"),
+        .trait(name: "Metrics", description: "`SwiftMetricsBackend`, for swift-metrics"),
+        .trait(name: "Tracing", description: "The library RaftoralTracing, for swift-distributed-tracing"),
+        .trait(name: "Lifecycle", description: "The library RaftoralLifecycle, for swift-service-lifecycle"),
+        .default(enabledTraits: ["Logging", "Metrics", "Tracing", "Lifecycle"]),
+    ],
     dependencies: [
-        .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/apple/swift-log", from: "1.14.0"),
         .package(url: "https://github.com/apple/swift-metrics", from: "2.10.1"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.11.0"),
@@ -182,22 +193,22 @@ let package = Package(
         shims("Sources/Generated/CPublicAPI"),
         .target(name: "RaftoralPage", path: "Sources/Page", exclude: ["files"]),
 
-        // The programs of docs/swift/embedding.md: `swift run greeter`, `swift run caller HOST:PORT`.
+        // The programs of docs/swift/embedding.md.
         program("greeter", "Examples/Greeter", "Raftoral"),
         program("caller", "Examples/Caller", "Raftoral"),
-        // The program of docs/swift/workflows.md: `swift run orders`.
+        // The program of docs/swift/workflows.md.
         program("orders", "Examples/Orders", "Raftoral"),
-        // The program of docs/swift/long-running.md: `swift run subscription`.
+        // The program of docs/swift/long-running.md.
         program("subscription", "Examples/Subscription", "Raftoral"),
-        // The program of docs/internals/simulator.md: `swift run transfers`.
+        // The program of docs/internals/simulator.md.
         program("transfers", "Examples/Transfers", "Simulator"),
         // What benchmarks and foreign clients call.
         program("grpc-echo-server", "Benchmarks/EchoServer", "Messages Transport Reactor"),
         program("raft-bench", "Benchmarks/RaftBench", "Raft"),
 
-        // Nodes for Tests/Python/test_order_kills.py.
+        // Nodes for Tests/Python/faults/test_order_kills.py.
         program("order-service", "Tests/OrderService", "Testing"),
-        // The core against recorded traces: `swift run raft-conformance [FOLDER]`.
+        // The core against recorded traces.
         .target(
             name: "RaftoralRaftTrace", dependencies: dependencies("Base Raft"), path: "Tests/RaftTrace",
             swiftSettings: strict),
@@ -206,7 +217,7 @@ let package = Package(
         .target(
             name: "RaftoralEngineTrace", dependencies: dependencies("Base Engine"), path: "Tests/EngineTrace",
             swiftSettings: strict),
-        // What Tests/Python/test_json.py compares with Python's protobuf.
+        // What Tests/Python/protocols/test_json.py compares with Python's protobuf.
         program("json-transcoder", "Tests/JSONTranscoder", "ProtoJSON"),
         program("grpc-interop-client", "Tests/GRPCInterop", "Transport Reactor"),
         // What official gRPC clients are run against.
@@ -231,30 +242,20 @@ if let module = Context.environment["RAFTORAL_QUICK"] {
     package.products = []
 }
 
-// `make test` only: a release build with assertions, whose tests and programs are not optimized. In a debug build,
-// ArgumentParser validates all declarations again and again, and each command of a test takes ten times as long.
+// `make test` only: a release build with assertions, whose tests and programs are not optimized. The simulator and the
+// nodes of the tests would be too slow in a debug build.
 if Context.environment["RAFTORAL_OPTIMIZE"] != nil {
     // The simulator spends most of its time in these. The others are optimized for size, which compiles faster.
     let fastest = ["Base", "Raft", "Storage", "Transport", "Protobuf"].map(targetName)
+    // The tests spend little time in these, which compile in a third of the time without optimization.
+    let unoptimized = ["OperatorMessages", "ClientCommands", "Transfer"].map(targetName)
     for target in package.targets {
         let isLibrary = target.type == .regular && target.path?.hasPrefix("Sources/") == true
         let optimization = fastest.contains(target.name) ? "-O" : "-Osize"
-        let flags = isLibrary ? [optimization, "-assert-config", "Debug"] : ["-Onone"]
+        let isOptimized = isLibrary && !unoptimized.contains(target.name)
+        let flags = isOptimized ? [optimization, "-assert-config", "Debug"] : ["-Onone"]
         target.swiftSettings? += [.define("DEBUG"), .unsafeFlags(flags + ["-enable-testing", "-disable-cmo"])]
     }
-}
-
-// `make build` and `make test` only: these modules are not optimized, which takes a third of the time. The last flag counts.
-if let modules = Context.environment["RAFTORAL_UNOPTIMIZED"] {
-    let paths = modules.split(separator: " ").map { "Sources/" + $0 }
-    for target in package.targets where paths.contains(target.path ?? "") {
-        target.swiftSettings? += [.unsafeFlags(["-Onone"])]
-    }
-}
-
-// `make reference` only: programs that use the library need no generator of documents.
-if Context.environment["RAFTORAL_REFERENCE"] != nil {
-    package.dependencies.append(.package(url: "https://github.com/swiftlang/swift-docc-plugin", from: "1.5.0"))
 }
 
 // `make fuzz` only: libFuzzer brings its own `main`, so that nothing else can be built with it.

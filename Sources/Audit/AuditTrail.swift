@@ -1,10 +1,10 @@
-import Logging
 import RaftoralAccess
 import RaftoralBase
 import RaftoralCluster
 import RaftoralMessages
 import RaftoralReactor
 import RaftoralRouter
+import RaftoralTelemetry
 import RaftoralTransport
 
 /// Turns the ends of calls into lines of the audit log, or of the node's log if there is none. Confined to the loop.
@@ -12,7 +12,7 @@ import RaftoralTransport
 /// A line has the code of an error and never its text, which may quote a payload.
 package final class AuditTrail: Auditor {
     private let node: NodeContext
-    private let logger: Logger
+    private let logger: RaftoralLogger
     private let file: AuditFile?
     private let methods = Dictionary(uniqueKeysWithValues: Method.all.map { ($0.path, $0) })
     private var targets: [String: AuditTarget] = [:]
@@ -21,7 +21,7 @@ package final class AuditTrail: Auditor {
     /// - Parameter former: the trail of this node before it changed its group. It continues.
     @discardableResult
     package static func start(
-        in cluster: Cluster, output: LineFile?, logger: Logger, continuing former: AuditTrail? = nil
+        in cluster: Cluster, output: LineFile?, logger: RaftoralLogger, continuing former: AuditTrail? = nil
     ) -> AuditTrail {
         let trail = former ?? AuditTrail(cluster.node, output, logger)
         trail.file?.report(to: cluster.node.problems)
@@ -30,7 +30,7 @@ package final class AuditTrail: Auditor {
         return trail
     }
 
-    private init(_ node: NodeContext, _ output: LineFile?, _ logger: Logger) {
+    private init(_ node: NodeContext, _ output: LineFile?, _ logger: RaftoralLogger) {
         self.node = node
         self.logger = logger
         file = output.map { AuditFile($0, of: node) }
@@ -97,10 +97,10 @@ package final class AuditTrail: Auditor {
     }
 
     private func log(_ call: AuditedCall, of method: Method, _ code: GRPCCode) {
-        func details() -> Logger.Metadata {
-            var details = Logger.Metadata()
+        func details() -> RaftoralLogger.Metadata {
+            var details = RaftoralLogger.Metadata()
             for (key, value) in fields(of: call, code) + target(of: call, method) where !value.isEmpty {
-                details[key] = .string(AuditLine.bounded(value))
+                details[key] = AuditLine.bounded(value)
             }
             return details
         }
@@ -108,7 +108,7 @@ package final class AuditTrail: Auditor {
         guard call.isRead, [.ok, .cancelled, .deadlineExceeded, .unavailable].contains(code) else {
             return node.log(.notice, "change", details())
         }
-        logger.notice("change", metadata: details())
+        logger(.notice, "change", details())
     }
 }
 

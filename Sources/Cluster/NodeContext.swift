@@ -1,4 +1,3 @@
-import Logging
 import RaftoralBase
 import RaftoralTelemetry
 
@@ -37,7 +36,7 @@ package final class NodeContext {
 
     package init(
         id: NodeID, clusterID: String, incarnation: Incarnation, address: HostPort, configuration: NodeConfiguration,
-        environment: Environment, logger: Logger
+        environment: Environment, logger: RaftoralLogger
     ) {
         self.id = id
         self.clusterID = clusterID

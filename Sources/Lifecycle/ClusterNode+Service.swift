@@ -1,3 +1,4 @@
+#if Lifecycle
 import Raftoral
 import ServiceLifecycle
 
@@ -11,3 +12,4 @@ extension ClusterNode: Service {
         }
     }
 }
+#endif

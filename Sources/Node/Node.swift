@@ -1,4 +1,3 @@
-import Logging
 import RaftoralBase
 import RaftoralCluster
 import RaftoralFeatures
@@ -76,23 +75,26 @@ public final class Node {
     ///
     /// Returns once the node serves; after a bootstrap it leads its cluster, after a join it has heard of the leader
     /// unless that takes too long.
+    @_disfavoredOverload
     public static func start(
-        _ configuration: NodeConfiguration, environment: Environment, registry: WorkflowRegistry, logger: Logger,
+        _ configuration: NodeConfiguration, environment: Environment, registry: WorkflowRegistry, log: RaftoralLogger,
         report: @escaping (StartEvent) -> Void = { _ in }
     ) async throws(NodeError) -> Node {
         try await start(
-            configuration, environment: environment, registry: registry, logger: logger, report: report, wire: { _ in })
+            configuration, environment: environment, registry: registry, logger: log, report: report, wire: { _ in })
     }
 
     /// - Parameter wire: adds to the cluster before it takes its first connection. It runs again when the node changes its group.
     package static func start(
-        _ configuration: NodeConfiguration, environment: Environment, registry: WorkflowRegistry, logger: Logger,
+        _ configuration: NodeConfiguration, environment: Environment, registry: WorkflowRegistry,
+        logger: RaftoralLogger,
         report: @escaping (StartEvent) -> Void, coldStores: [any ObjectStore] = [], wire: @escaping (Cluster) -> Void
     ) async throws(NodeError) -> Node {
+        let registry = registry.logging(to: logger)
         var first: Node?
         // The cluster keeps the closure below.
         weak var current: Node?
-        let machines = machines(configuration) { logger.notice("\($0)") }
+        let machines = machines(configuration) { logger(.notice, $0) }
         _ = try await Cluster.start(
             configuration, environment: environment, machines: machines, logger: logger, report: report
         ) { cluster in

@@ -1,9 +1,9 @@
-import Logging
 import RaftoralArchive
 import RaftoralBase
 import RaftoralCluster
 import RaftoralObjectStores
 import RaftoralReactor
+import RaftoralTelemetry
 
 /// Finds at the start what would otherwise fail with the first upload. Confined to the loop.
 final class ArchiveSetup {
@@ -16,7 +16,7 @@ final class ArchiveSetup {
 
     private init(_ store: any ObjectStore, _ keys: ArchiveKeys) { (self.store, self.keys) = (store, keys) }
 
-    static func open(for node: NodeConfiguration, on loop: EventLoop, disk: any Disk, logger: Logger)
+    static func open(for node: NodeConfiguration, on loop: EventLoop, disk: any Disk, logger: RaftoralLogger)
         async throws -> LoopOwned<ArchiveSetup>?
     {
         guard let configuration = node.archive else { return nil }
@@ -29,7 +29,7 @@ final class ArchiveSetup {
                 let setup = ArchiveSetup(try ObjectStores.open(configuration.location, on: loop), keys)
                 if let failure = await setup.probe(on: loop), failure.kind != .unavailable {
                     guard isMember, failure.kind == .refused else { throw failure }
-                    logger.error("cannot use the archive", metadata: ["reason": "\(failure)"])
+                    logger(.error, "cannot use the archive", ["reason": "\(failure)"])
                 }
                 return .success(LoopOwned(setup, by: loop))
             } catch {

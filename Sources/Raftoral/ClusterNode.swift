@@ -1,9 +1,9 @@
-import Logging
 import RaftoralAccess
 import RaftoralBase
 import RaftoralCluster
 import RaftoralMessages
 import RaftoralRuntime
+import RaftoralTelemetry
 import RaftoralTransport
 
 /// A node as a service: it has a thread of its own, and runs from `serve` to `stop`.
@@ -23,7 +23,7 @@ public final class ClusterNode: WorkflowClient {
     private let configuration: NodeConfiguration
     private let security: SecurityFiles
     private let adminAddress: HostPort?
-    private let logger: Logger
+    private let logger: RaftoralLogger
     private let register: @Sendable (inout WorkflowRegistry) -> Void
     private let node: Promise<Result<RunningNode, WorkflowCallError>>
     /// A task, because many may wait for it.
@@ -32,18 +32,20 @@ public final class ClusterNode: WorkflowClient {
 
     /// - Parameters:
     ///   - adminAddress: where to serve metrics, health and state over HTTP/1.1; nil: nowhere.
+    ///   - log: takes the lines of the node and of `WorkflowContext.log`.
     ///   - codec: for the workflows, and for the calls of the node.
     ///   - workflows: those that this node can execute. Name the same ones on all nodes.
+    @_disfavoredOverload
     public init(
         _ configuration: NodeConfiguration, adminAddress: HostPort? = nil, security: SecurityFiles = SecurityFiles(),
-        logger: Logger = Logger(label: "raftoral"), codec: (any PayloadCodec)? = nil,
+        log: RaftoralLogger = .standard(), codec: (any PayloadCodec)? = nil,
         @WorkflowList workflows: () -> [any Workflow]
     ) {
         self.configuration = configuration
         self.codec = codec
         self.adminAddress = adminAddress
         self.security = security
-        self.logger = logger
+        logger = log
         let node = Promise<Result<RunningNode, WorkflowCallError>>()
         self.node = node
         start = Task { await node.wait() }
@@ -61,7 +63,7 @@ public final class ClusterNode: WorkflowClient {
         let started: RunningNode
         do {
             started = try await RunningNode.start(
-                configuration, on: thread.loop, adminAddress: adminAddress, security: security, logger: logger,
+                configuration, on: thread.loop, adminAddress: adminAddress, security: security, log: logger,
                 onStop: { [end] in end.fulfill($0) }, workflows: register)
         } catch {
             node.fulfill(.failure(.call(GRPCStatus(code: .unavailable, message: "the node did not start: \(error)"))))

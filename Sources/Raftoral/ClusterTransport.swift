@@ -1,4 +1,3 @@
-import Logging
 import RaftoralBase
 import RaftoralCluster
 import RaftoralClusterClient
@@ -7,6 +6,7 @@ import RaftoralProtobuf
 import RaftoralRaft
 import RaftoralReactor
 import RaftoralStorage
+import RaftoralTelemetry
 import RaftoralTransport
 
 /// Raft messages between the nodes of a cluster, over `raftoral.RaftService`: what a node uses itself, for programs
@@ -33,9 +33,10 @@ public final class ClusterTransport {
     private var isClosed = false
 
     /// `local`: this node, with the address at which the others reach it. To be called on the loop, or before it runs.
+    @_disfavoredOverload
     public init(
         local: PeerAddress, clusterID: String = "", peers: [PeerAddress] = [], on loop: EventLoop,
-        limits: Limits = Limits(), logger: Logger = Logger(label: "raftoral.transport")
+        limits: Limits = Limits(), log: RaftoralLogger = .standard(label: "raftoral.transport")
     ) {
         self.local = local
         self.clusterID = clusterID
@@ -46,7 +47,7 @@ public final class ClusterTransport {
         environment = loop.environment(disk: MemoryDisk(), randomSeed: generator.next())
         random = SeededRandom(seed: generator.next())
         links = PeerLinks(
-            environment: environment, limits: limits, logger: logger,
+            environment: environment, limits: limits, logger: log,
             greeting: PeerHandshake(clusterID: clusterID, nodeID: local.nodeID, address: local.address))
         links.onUnreachable = { [weak self] in self?.onUnreachable($0) }
         links.onDropped = { [weak self] in self?.onUnreachable($0) }

@@ -1,4 +1,3 @@
-import Logging
 import RaftoralAccess
 import RaftoralBase
 import RaftoralReactor
@@ -18,7 +17,7 @@ final class KeySupply {
 
     init(
         _ settings: JWTSettings, for access: AccessControl, on loop: EventLoop, directory: String,
-        environment: Environment, metrics: MetricsRegistry, logger: Logger
+        environment: Environment, metrics: MetricsRegistry, logger: RaftoralLogger
     ) throws(SecurityFailure) {
         if let issuer = settings.issuer, settings.callsProvider {
             do throws(OutsideFailure) {

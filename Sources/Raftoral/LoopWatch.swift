@@ -1,6 +1,6 @@
-import Logging
 import RaftoralBase
 import RaftoralRuntime
+import RaftoralTelemetry
 
 /// Watches from another thread for workflow code that blocks the loop. Says which, while it still does, and speaks for the
 /// node meanwhile.
@@ -9,7 +9,8 @@ final class LoopWatch: Sendable {
 
     /// `occupant` tells what workflow code has the loop. `logger` is used on other threads than the loop's.
     init(
-        _ occupant: @escaping @Sendable () -> LoopOccupant?, speaking signs: SignsOfLife, limits: Limits, logger: Logger
+        _ occupant: @escaping @Sendable () -> LoopOccupant?, speaking signs: SignsOfLife, limits: Limits,
+        logger: RaftoralLogger
     ) {
         let reported = Duration.milliseconds(Int64(clamping: limits.reactor.blockedLoopMilliseconds))
         let pause = Duration.milliseconds(Int64(clamping: limits.reactor.blockedLoopReportMilliseconds))
@@ -38,9 +39,9 @@ final class LoopWatch: Sendable {
                 }
                 guard time >= reported, now >= quietUntil else { continue }
                 quietUntil = now + pause
-                logger.warning(
-                    "\(found.title) has blocked the event loop for \(time.formatted)",
-                    metadata: [
+                logger(
+                    .warning, "\(found.title) has blocked the event loop for \(time.formatted)",
+                    [
                         "run": "\(found.run)", "workflow": "\(found.workflowID)",
                         "remedy": "block in steps on other threads only: step(…, on: .threadPool)",
                     ])

@@ -1,8 +1,8 @@
-import Logging
 import RaftoralAccess
 import RaftoralBase
 import RaftoralReactor
 import RaftoralStorage
+import RaftoralTelemetry
 
 /// Fetches the discovery document and the keys of an OpenID provider, and keeps a copy of both in the data directory, so that a
 /// node can restart while the provider is down. Confined to the loop.
@@ -21,7 +21,7 @@ final class ProviderKeys {
     private let issuer: String
     private let access: AccessControl
     private let environment: Environment
-    private let logger: Logger
+    private let logger: RaftoralLogger
     private let path: String
     private var fetchProblem: String?
     private var saveProblem: String?
@@ -34,7 +34,7 @@ final class ProviderKeys {
 
     init(
         issuer: String, for access: AccessControl, client: CurlClient, directory: String, environment: Environment,
-        logger: Logger
+        logger: RaftoralLogger
     ) {
         self.issuer = issuer
         self.access = access
@@ -107,7 +107,7 @@ final class ProviderKeys {
                 fetchProblem = nil
             } catch {
                 if fetchProblem == nil {
-                    logger.warning("cannot use the OpenID provider", metadata: ["url": "\(url)", "reason": "\(error)"])
+                    logger(.warning, "cannot use the OpenID provider", ["url": "\(url)", "reason": "\(error)"])
                 }
                 fetchProblem =
                     "cannot use \(url): \(error); only JWTs of keys that the node has work, so check the provider "

@@ -20,6 +20,7 @@ import RaftoralRaft
 import RaftoralReactor
 @_exported import struct RaftoralReactor.ReactorError
 @_exported import class RaftoralStorage.MemoryDisk
+import RaftoralTelemetry
 @_exported import class RaftoralTelemetry.MetricsRegistry
 import RaftoralTransport
 @_exported import enum RaftoralTransport.GRPCCode
@@ -36,6 +37,7 @@ public typealias StartEvent = RaftoralCluster.StartEvent
 public typealias DiscoveredPeer = RaftoralClusterClient.DiscoveredPeer
 public typealias ClusterView = RaftoralClusterClient.ClusterView
 public typealias EventLoop = RaftoralReactor.EventLoop
+public typealias RaftoralLogger = RaftoralTelemetry.RaftoralLogger
 public typealias NodeID = RaftoralBase.NodeID
 public typealias GroupID = RaftoralBase.GroupID
 

@@ -1,4 +1,3 @@
-import Logging
 import RaftoralAccess
 import RaftoralAudit
 import RaftoralBase
@@ -7,6 +6,7 @@ import RaftoralMessages
 import RaftoralNode
 import RaftoralReactor
 import RaftoralRuntime
+import RaftoralTelemetry
 import RaftoralTransport
 import RaftoralWeb
 import Synchronization
@@ -42,7 +42,7 @@ public final class RunningNode: WorkflowClient {
 
     private init(
         _ node: Node, _ admin: AdminServer?, _ security: Security, _ files: SecurityFiles, _ loop: EventLoop,
-        _ logger: Logger, _ codec: (any PayloadCodec)?
+        _ logger: RaftoralLogger, _ codec: (any PayloadCodec)?
     ) {
         self.codec = codec
         id = node.id
@@ -68,22 +68,24 @@ public final class RunningNode: WorkflowClient {
     ///   - adminAddress: where to serve metrics, health and state over HTTP/1.1; nil: nowhere.
     ///   - files: of TLS and access; none: cleartext, and everybody may do everything. Changes of the files count
     ///     within seconds.
+    ///   - log: takes the lines of the node and of `WorkflowContext.log`.
     ///   - register: puts in the workflows that this node can execute. A run of a workflow that a node does not know
     ///     waits there; so register the same ones on all nodes.
     ///   - onStop: called on the loop when the node stops by itself: removed from the cluster, or its disk failed.
     ///   - report: called on the loop with what happens while the node starts.
     ///   - onAdminListening: called on the loop with the address of the admin server, which answers while the node starts.
+    @_disfavoredOverload
     public static func start(
         _ configuration: NodeConfiguration, on loop: EventLoop, disk: any Disk = FileDisk(),
         adminAddress: HostPort? = nil, security files: SecurityFiles = SecurityFiles(),
-        logger: Logger = Logger(label: "raftoral"),
+        log: RaftoralLogger = .standard(),
         onStop: @escaping @Sendable (NodeError) -> Void = { _ in },
         report: @escaping @Sendable (StartEvent) -> Void = { _ in },
         onAdminListening: @escaping @Sendable (HostPort) -> Void = { _ in },
         workflows register: (inout WorkflowRegistry) throws -> Void
     ) async throws -> RunningNode {
         try await start(
-            configuration, on: loop, disk: disk, adminAddress: adminAddress, security: files, logger: logger,
+            configuration, on: loop, disk: disk, adminAddress: adminAddress, security: files, logger: log,
             onStop: onStop, report: report, onAdminListening: onAdminListening, adjusting: { _ in }, workflows: register
         )
     }
@@ -91,7 +93,7 @@ public final class RunningNode: WorkflowClient {
     /// - Parameter adjust: called on the loop, with what the node will run in.
     package static func start(
         _ configuration: NodeConfiguration, on loop: EventLoop, disk: any Disk, adminAddress: HostPort? = nil,
-        security files: SecurityFiles = SecurityFiles(), logger: Logger,
+        security files: SecurityFiles = SecurityFiles(), logger: RaftoralLogger,
         onStop: @escaping @Sendable (NodeError) -> Void = { _ in },
         report: @escaping @Sendable (StartEvent) -> Void = { _ in },
         onAdminListening: @escaping @Sendable (HostPort) -> Void = { _ in },
@@ -126,7 +128,7 @@ public final class RunningNode: WorkflowClient {
             do throws(SecurityFailure) {
                 security = try Security(
                     files, environment: plain, files: FileDisk(), limits: configuration.limits,
-                    metrics: configuration.metrics, logger: logger)
+                    metrics: configuration.metrics, log: logger)
                 try security.supplyKeys(
                     on: loop, directory: configuration.dataDirectory, metrics: configuration.metrics)
             } catch {

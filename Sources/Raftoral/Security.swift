@@ -1,4 +1,3 @@
-import Logging
 import RaftoralAccess
 import RaftoralBase
 import RaftoralCluster
@@ -16,7 +15,7 @@ public final class Security {
     private let files: SecurityFiles
     private let disk: any Disk
     private let tls: TLSNetwork?
-    private let logger: Logger
+    private let logger: RaftoralLogger
     private var current: LoadedSecurity
     private var lastFailure: (reason: String, summary: String)?
     private var timer: (any ScheduledTimer)?
@@ -28,10 +27,10 @@ public final class Security {
     public static let reloadInterval = Nanoseconds.seconds(5)
 
     /// Reads the files, from a disk of their own when the node's is not the system's; `environment` become those with TLS and the node's credentials.
+    @_disfavoredOverload
     public init(
         _ files: SecurityFiles, environment: Environment, files disk: any Disk, limits: Limits,
-        metrics: MetricsRegistry,
-        logger: Logger
+        metrics: MetricsRegistry, log logger: RaftoralLogger
     ) throws(SecurityFailure) {
         self.files = files
         self.logger = logger
@@ -74,7 +73,7 @@ public final class Security {
         keys = try KeySupply(
             files.jwt, for: access, on: loop, directory: directory, environment: environment, metrics: metrics,
             logger: logger)
-        for text in files.warningsAboutJWTs { logger.warning("\(text)") }
+        for text in files.warningsAboutJWTs { logger(.warning, text) }
     }
 
     /// Checks the files and the provider's keys for changes.
@@ -86,7 +85,7 @@ public final class Security {
     /// Warns, once, of an address that others reach when nothing protects it.
     public func warnIfOpen(_ address: HostPort) {
         guard let text = files.warning(aboutServing: address) else { return }
-        logger.warning("\(text)", metadata: ["address": "\(address)"])
+        logger(.warning, text, ["address": "\(address)"])
     }
 
     /// Makes a failed reload a problem of the node, because a revoked token works until the files are fixed.
@@ -145,15 +144,15 @@ public final class Security {
             access?.update(loaded.rules)
             current = loaded
             lastFailure = nil
-            logger.notice("security files have changed and are in force")
+            logger(.notice, "security files have changed and are in force")
         } catch {
             let reason = "\(error)"
             // The same again is no news.
             guard reason != lastFailure?.reason else { return }
             lastFailure = (reason, (error as? SecurityFailure)?.summary ?? reason)
-            logger.error(
-                "security files have changed and cannot be used; the earlier ones stay",
-                metadata: ["reason": "\(reason)"])
+            logger(
+                .error, "security files have changed and cannot be used; the earlier ones stay",
+                ["reason": "\(reason)"])
         }
     }
 

@@ -1,4 +1,3 @@
-import Logging
 import RaftoralAccess
 import RaftoralBase
 import RaftoralCluster
@@ -30,11 +29,11 @@ struct SignsOfLife: Sendable {
     private func send(on loop: EventLoop, _ isNeeded: @Sendable () -> Bool) async {
         var random = SystemRandomNumberGenerator()
         let plain = loop.environment(disk: MemoryDisk(), randomSeed: random.next())
-        let silent = Logger(label: "raftoral") { _ in SwiftLogNoOpLogHandler() }
+        let silent = RaftoralLogger.silent
         guard
             let security = try? Security(
                 security, environment: plain, files: FileDisk(), limits: limits, metrics: MetricsRegistry(),
-                logger: silent)
+                log: silent)
         else { return }
         defer { security.close() }
         let clients = members.others(than: node).map { member in

@@ -1,4 +1,3 @@
-import Logging
 import RaftoralAccess
 import RaftoralArchive
 import RaftoralBase
@@ -8,6 +7,7 @@ import RaftoralNode
 import RaftoralObjectStores
 import RaftoralReactor
 import RaftoralStorage
+import RaftoralTelemetry
 import RaftoralTransport
 
 /// A standby with the ports of the node that it will become. It uses that node's addresses and files from its start, so that a
@@ -21,7 +21,7 @@ package final class StandbyServer {
     package init(
         _ configuration: NodeConfiguration, clusterID: String?, group: GroupID?, security files: SecurityFiles,
         on loop: EventLoop,
-        logger: Logger
+        logger: RaftoralLogger
     ) throws {
         guard let archive = configuration.archive else { invariantBroken("a standby has an archive") }
         (self.configuration, self.loop) = (configuration, loop)
@@ -30,12 +30,12 @@ package final class StandbyServer {
         let environment = loop.environment(disk: FileDisk(), randomSeed: .random(in: .min ... .max))
         security = try Security(
             files, environment: environment, files: FileDisk(), limits: configuration.limits,
-            metrics: MetricsRegistry(), logger: logger)
+            metrics: MetricsRegistry(), log: logger)
         standby = try Standby(
             directory: configuration.dataDirectory, address: configuration.advertised(bound: configuration.address),
             clusterID: clusterID, group: group, store: try ObjectStores.open(archive.location, on: loop),
             keys: try ArchiveKeys(file: archive.keyFile, acceptsPlain: archive.isPlain, disk: FileDisk()),
-            machines: Node.machines(limits: configuration.limits) { logger.info("\($0)") }, environment: environment,
+            machines: Node.machines(limits: configuration.limits) { logger(.info, $0) }, environment: environment,
             limits: configuration.limits)
     }
 

@@ -1,7 +1,7 @@
-import Logging
 import RaftoralAccess
 import RaftoralBase
 import RaftoralRuntime
+import RaftoralTelemetry
 
 /// Runs `body` with a node in this process. The node has a thread of its own, and shuts down when `body` returns or throws.
 ///
@@ -15,14 +15,26 @@ import RaftoralRuntime
 ///   - workflows: those that this node can execute. Name the same ones on all nodes.
 ///   - codec: for the workflows, and for the calls of the node.
 ///   - adminAddress: where to serve metrics, health and state over HTTP/1.1; nil: nowhere.
+///   - log: takes the lines of the node and of `WorkflowContext.log`.
+@_disfavoredOverload
 public func withNode<Output>(
     _ configuration: NodeConfiguration, workflows: any Workflow..., codec: (any PayloadCodec)? = nil,
     adminAddress: HostPort? = nil, security: SecurityFiles = SecurityFiles(),
-    logger: Logger = Logger(label: "raftoral"), body: (_ node: RunningNode) async throws -> Output
+    log: RaftoralLogger = .standard(), body: (_ node: RunningNode) async throws -> Output
+) async throws -> Output {
+    try await runNode(
+        configuration, workflows: workflows, codec: codec, adminAddress: adminAddress, security: security, log: log,
+        body: body)
+}
+
+/// `withNode` for an array, because one overload cannot pass its variadic arguments to another.
+func runNode<Output>(
+    _ configuration: NodeConfiguration, workflows: [any Workflow], codec: (any PayloadCodec)?, adminAddress: HostPort?,
+    security: SecurityFiles, log: RaftoralLogger, body: (_ node: RunningNode) async throws -> Output
 ) async throws -> Output {
     try await withLoopThread(name: "raftoral", limits: configuration.limits.reactor) { loop in
         let node = try await RunningNode.start(
-            configuration, on: loop, adminAddress: adminAddress, security: security, logger: logger
+            configuration, on: loop, adminAddress: adminAddress, security: security, log: log
         ) { registry in
             registry.codec = codec
             for workflow in workflows { registry.register(workflow) }

@@ -4,15 +4,15 @@ import RaftoralModel
 
 // A run's tasks wait at every step. Each wait is taken out of `waits` before it is resumed; builds for tests check that.
 #if DEBUG
-    private typealias RunContinuation<Value> = CheckedContinuation<Value, any Error>
-    private func withRunContinuation<Value>(_ body: (RunContinuation<Value>) -> Void) async throws -> Value {
-        try await withCheckedThrowingContinuation(body)
-    }
+private typealias RunContinuation<Value> = CheckedContinuation<Value, any Error>
+private func withRunContinuation<Value>(_ body: (RunContinuation<Value>) -> Void) async throws -> Value {
+    try await withCheckedThrowingContinuation(body)
+}
 #else
-    private typealias RunContinuation<Value> = UnsafeContinuation<Value, any Error>
-    private func withRunContinuation<Value>(_ body: (RunContinuation<Value>) -> Void) async throws -> Value {
-        try await withUnsafeThrowingContinuation(body)
-    }
+private typealias RunContinuation<Value> = UnsafeContinuation<Value, any Error>
+private func withRunContinuation<Value>(_ body: (RunContinuation<Value>) -> Void) async throws -> Value {
+    try await withUnsafeThrowingContinuation(body)
+}
 #endif
 
 /// Something that a task of the run waits for: the record of a position, or a delay.

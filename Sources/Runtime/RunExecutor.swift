@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralModel
+import RaftoralTelemetry
 
 /// Runs the jobs of one run's tasks, first come first served, on the loop.
 ///
@@ -41,6 +42,8 @@ final class RunExecutor: TaskExecutor {
 /// is guarded by the lock. `pump` runs on the loop only.
 final class RunScheduler: @unchecked Sendable {
     let loop: any LoopExecutor
+    /// For the code of runs, which logs from any thread.
+    let logger: RaftoralLogger
     private let jobCountPerTurnMax: Int
     private let lock = Lock()
     private var ready: Deque<RunExecutor> = []
@@ -49,8 +52,9 @@ final class RunScheduler: @unchecked Sendable {
     private var occupant: RunExecutor?
     private var pieceCount: UInt64 = 0
 
-    init(loop: any LoopExecutor, jobCountPerTurnMax: Int) {
+    init(loop: any LoopExecutor, logger: RaftoralLogger, jobCountPerTurnMax: Int) {
         self.loop = loop
+        self.logger = logger
         self.jobCountPerTurnMax = max(1, jobCountPerTurnMax)
     }
 

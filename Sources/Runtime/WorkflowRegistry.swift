@@ -1,5 +1,6 @@
 import FoundationEssentials
 import RaftoralBase
+import RaftoralTelemetry
 
 /// One version of one type of workflow.
 struct WorkflowDefinition: Sendable {
@@ -15,7 +16,16 @@ public struct WorkflowRegistry: Sendable {
     /// Transforms all values that the workflows receive and record. Nil: they are stored as JSON.
     public var codec: (any PayloadCodec)?
 
+    /// Takes the lines of `WorkflowContext.log`.
+    private(set) var logger = RaftoralLogger.silent
+
     public init() {}
+
+    package func logging(to logger: RaftoralLogger) -> WorkflowRegistry {
+        var registry = self
+        registry.logger = logger
+        return registry
+    }
 
     /// Registers an async function as a workflow. Input and output travel as JSON. Registering the same type and
     /// version again replaces the function.

@@ -91,7 +91,7 @@ public final class WorkflowRuntime {
         ownLimits = limits
         self.propose = propose
         self.stepExecutor = stepExecutor
-        scheduler = RunScheduler(loop: executor, jobCountPerTurnMax: limits.jobCountPerTurnMax)
+        scheduler = RunScheduler(loop: executor, logger: registry.logger, jobCountPerTurnMax: limits.jobCountPerTurnMax)
     }
 
     /// The machine refuses what is above its own, once it has any.

@@ -1,9 +1,9 @@
-import Logging
 import RaftoralBase
 @_spi(Injected) @_spi(Simulation) import RaftoralCluster
 @_spi(Simulation) import RaftoralNode
 import RaftoralRouter
 import RaftoralStorageTesting
+import RaftoralTelemetry
 import RaftoralWeb
 
 /// One machine that may run a node: its disk, which outlives crashes, and the node's present life.
@@ -101,7 +101,7 @@ final class SimulatedMember {
     }
 
     private func run(_ configuration: NodeConfiguration, _ environment: Environment, _ life: Int) async {
-        let logger = Logger(label: host) { [log] _ in EventLogHandler(log: log) }
+        let logger = log.logger
         if let standbys = simulation.standbys {
             guard let store, await standbys.follow(on: self, configuration, environment, store) else { return }
         }
@@ -299,22 +299,11 @@ final class EventLog: @unchecked Sendable {
         let start = next % Self.lineCountMax
         return Array(lines[start...] + lines[..<start])
     }
-}
 
-struct EventLogHandler: LogHandler {
-    let log: EventLog
-    var metadata: Logger.Metadata = [:]
-    var logLevel = Logger.Level.info
-
-    subscript(metadataKey key: String) -> Logger.Metadata.Value? {
-        get { metadata[key] }
-        set { metadata[key] = newValue }
-    }
-
-    init(log: EventLog) { self.log = log }
-
-    func log(event: LogEvent) {
-        let details = (event.metadata ?? [:]).sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
-        log.record("\(event.message) \(details.joined(separator: " "))")
+    var logger: RaftoralLogger {
+        RaftoralLogger { [self] line in
+            let details = line.metadata.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
+            record("\(line.message) \(details.joined(separator: " "))")
+        }
     }
 }

@@ -1,4 +1,3 @@
-import Logging
 import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
 @_spi(Simulation) import RaftoralNode
@@ -194,7 +193,7 @@ final class CopiedMachine {
             do throws(NodeError) {
                 let node = try await Node.start(
                     machine.configuration, environment: machine.environment, registry: machine.simulation.registry,
-                    logger: Logger(label: "copy") { _ in SwiftLogNoOpLogHandler() })
+                    log: .silent)
                 machine.node = node
                 node.onStop = { machine.end(.failure($0), after: 1, completion) }
                 machine.end(.success(()), after: Simulation.refusalTime, completion)

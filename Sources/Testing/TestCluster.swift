@@ -1,9 +1,9 @@
-import Logging
 import Raftoral
 import RaftoralBase
 import RaftoralCluster
 import RaftoralReactor
 import RaftoralStorage
+import RaftoralTelemetry
 
 /// Runs `body` with a cluster of one node in this process, which keeps nothing, and whose time the test advances.
 ///
@@ -36,8 +36,7 @@ public func withTestCluster<Output: Sendable>(
     let time = TestTime(on: thread.loop)
     let outcome: Result<Output, any Error>
     do {
-        var logger = Logger(label: "raftoral.test")
-        logger.logLevel = .warning
+        let logger = RaftoralLogger.standard(label: "raftoral.test", level: .warning)
         let node = try await RunningNode.start(
             NodeConfiguration(address: HostPort(host: "127.0.0.1", port: 0), dataDirectory: "/test", bootstrap: true),
             on: thread.loop, disk: MemoryDisk(), logger: logger, adjusting: { time.control(&$0) }, workflows: register)

@@ -1,3 +1,4 @@
+#if Tracing
 import RaftoralBase
 import RaftoralRuntime
 import Tracing
@@ -44,3 +45,4 @@ private struct SpanTracer: StepTracer {
         }
     }
 }
+#endif

@@ -5,7 +5,7 @@ import XCTest
 @testable import RaftoralAccess
 @testable import RaftoralTransport
 
-/// What depends on time and order. Tests/Python/test_jwt.py has tokens with real signatures.
+/// What depends on time and order. Tests/Python/access/test_jwt.py has tokens with real signatures.
 final class TokenTimeTests: XCTestCase {
     private var now: Int64 = 1_000_000
 

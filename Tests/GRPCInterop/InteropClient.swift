@@ -5,7 +5,7 @@ import RaftoralTransport
 
 /// Our gRPC client against a server that somebody else wrote.
 ///
-/// `grpc-interop-client PORT` calls the echo service of Tests/Python/test_grpc_client.py at 127.0.0.1:PORT, prints a line
+/// `grpc-interop-client PORT` calls the echo service of Tests/Python/protocols/test_grpc_client.py at 127.0.0.1:PORT, prints a line
 /// for each check, and fails when one of them does.
 @main
 enum InteropCommand {

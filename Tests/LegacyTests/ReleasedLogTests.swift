@@ -69,7 +69,7 @@ final class ReleasedLogTests: XCTestCase {
         return output.fileHandleForReading.readDataToEndOfFile()
     }
 
-    // MARK: - Results in the words of Tests/Python/recorder.py
+    // MARK: - Results in the words of Tests/Python/compatibility/recorder.py
 
     private func fields(of proposal: ProposedCommand) -> [String: String] {
         let own = proposal.commandResult.map(fields) ?? proposal.executionResult.map(fields) ?? ["status": "unreadable"]

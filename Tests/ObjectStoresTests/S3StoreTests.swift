@@ -4,7 +4,7 @@ import XCTest
 
 @testable import RaftoralObjectStores
 
-/// Answers that real stores seldom give. Tests/Python/test_archive_s3.py has the usual ones.
+/// Answers that real stores seldom give. Tests/Python/backups/test_archive_s3.py has the usual ones.
 final class S3StoreTests: StoreTestCase {
     private let server = ScriptedServer()
     private let clock = SetClock()

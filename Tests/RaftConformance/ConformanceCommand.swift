@@ -1,7 +1,7 @@
 import Foundation
 import RaftoralRaftTrace
 
-/// Runs all traces of a folder: the first argument, or the reference data of `scripts/reference-data.sh`. The core's log
+/// Runs all traces of a folder: the first argument, or the reference data of `scripts/testing/reference-data.sh`. The core's log
 /// lines are compared too when RAFT_LOG_LINES is set. With `--print FILE` it shows one file with what the core prints
 /// instead.
 @main

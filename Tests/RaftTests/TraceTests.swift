@@ -9,7 +9,7 @@ final class TraceTests: XCTestCase {
         let environment = ProcessInfo.processInfo.environment
         let folder = ReferenceTraces.folder(environment: environment, package: package.path)
         if !ReferenceTraces.isRequired(environment), !FileManager.default.fileExists(atPath: folder) {
-            throw XCTSkip("no folder \(folder): see scripts/reference-data.sh")
+            throw XCTSkip("no folder \(folder): see scripts/testing/reference-data.sh")
         }
         // With the log lines: not only what is done has to agree, but why.
         let runner = TraceRunner(folder: folder, comparesLogLines: true)

@@ -1,4 +1,4 @@
-/// The recorded traces that are not part of this repository. `scripts/reference-data.sh` looks in the same places, and tells
+/// The recorded traces that are not part of this repository. `scripts/testing/reference-data.sh` looks in the same places, and tells
 /// where they come from.
 public enum ReferenceTraces {
     public static func folder(environment: [String: String], package: String) -> String {

@@ -1,4 +1,3 @@
-import Logging
 import Raftoral
 import RaftoralClusterClient
 import RaftoralCluster
@@ -63,7 +62,7 @@ final class ClientNamesTests: LoopTestCase {
                 NodeConfiguration(
                     address: .anyPort, dataDirectory: "/data", bootstrap: true,
                     advertisedAddress: HostPort(host: "node.example", port: 1)),
-                on: loop, disk: MemoryDisk(), logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() },
+                on: loop, disk: MemoryDisk(), log: .silent,
                 report: { if case .starting(let address, _) = $0 { bound.value.address = address } },
                 workflows: { SampleWorkflows.register(in: &$0) })
             let world = test.value.world([bound.value.address])

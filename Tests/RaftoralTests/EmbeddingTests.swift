@@ -223,7 +223,7 @@ final class EmbeddingTests: LoopTestCase {
                 var registry = WorkflowRegistry()
                 SampleWorkflows.register(in: &registry)
                 let node = try await Node.start(
-                    configuration, environment: environment.value, registry: registry, logger: .init(label: "test"))
+                    configuration, environment: environment.value, registry: registry, log: .standard(label: "test"))
                 let started = try await node.startWorkflow(
                     StartWorkflowRequest(
                         workflowID: "", type: "fibonacci", version: 0, input: Payload(data: Array(#"{"n":5}"#.utf8)),

@@ -1,4 +1,3 @@
-import Logging
 import Raftoral
 import RaftoralMessages
 import RaftoralBase
@@ -20,11 +19,10 @@ final class LogRateLimiterTests: LoopTestCase {
         let counts = try onLoop {
             var configuration = NodeConfiguration(address: .anyPort, dataDirectory: "/data", bootstrap: true)
             configuration.limits = limits
-            var logger = LineCatcher.logger(lines)
             // What is told about a peer below that has a gate for each peer.
-            logger.logLevel = .info
+            let logger = LineCatcher.logger(lines, level: .info)
             let node = try await RunningNode.start(
-                configuration, on: loop, disk: MemoryDisk(), logger: logger,
+                configuration, on: loop, disk: MemoryDisk(), log: logger,
                 workflows: { SampleWorkflows.register(in: &$0) })
             let client = RaftoralClient(peers: [node.address], on: loop)
             // Members that come and go without end, each a change of the configurations.

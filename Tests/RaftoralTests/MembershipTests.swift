@@ -1,4 +1,3 @@
-import Logging
 @_spi(Simulation) import RaftoralCluster
 @_spi(Simulation) import RaftoralNode
 import Raftoral
@@ -27,7 +26,7 @@ final class MembershipTests: LoopTestCase {
     ) async throws -> RunningNode {
         try await RunningNode.start(
             configuration, on: loop, disk: disk,
-            logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }, onStop: onStop,
+            log: .silent, onStop: onStop,
             workflows: { SampleWorkflows.register(in: &$0) })
     }
 

@@ -1,23 +1,19 @@
-import CoreMetrics
 import Raftoral
 import RaftoralBase
 import XCTest
 
-/// A program that counts by swift-metrics and embeds a node with an admin address.
+/// A program that has metrics of its own and embeds a node with an admin address.
 final class ObservabilityTests: LoopTestCase {
     func testTheProgramsOwnMetricsStandBesideThoseOfTheNode() throws {
         let nodes = TestNodes(loop: loop)
         let loop = loop
         let metrics = MetricsRegistry()
-        // Not by MetricsSystem.bootstrap, which only works once in a process.
-        let backend = SwiftMetricsBackend(metrics)
-        let calls = backend.makeCounter(label: "my-app.calls", dimensions: [("kind", "a")])
-        calls.increment(by: 3)
-        backend.makeTimer(label: "work", dimensions: []).recordNanoseconds(2_000_000)
-        backend.makeMeter(label: "depth", dimensions: []).set(Int64(7))
-        backend.makeRecorder(label: "size", dimensions: [], aggregate: true).record(Int64(15))
-        backend.makeRecorder(label: "last", dimensions: [], aggregate: false).record(2.5)
-        backend.makeFloatingPointCounter(label: "spent", dimensions: []).increment(by: 0.5)
+        metrics.counter("my-app.calls_total", help: "Calls.", labels: [("kind", "a")]).increment(by: 3)
+        metrics.histogram("work_seconds", help: "Work.").observe(0.002)
+        metrics.gauge("depth", help: "Depth.").set(7)
+        metrics.histogram("size", help: "Size.", bounds: [10, 20]).observe(15)
+        metrics.gauge("last", help: "The last value.").set(2.5)
+        metrics.counter("spent_total", help: "Costs.").increment(by: 0.5)
         try onLoop {
             var configuration = NodeConfiguration(address: .anyPort, dataDirectory: "/data", bootstrap: true)
             configuration.metrics = metrics

@@ -1,4 +1,3 @@
-import Logging
 import Raftoral
 import RaftoralTransport
 import XCTest
@@ -15,13 +14,13 @@ final class StepExecutorTests: XCTestCase {
 
     /// The workflows are registered before the node exists, and need its loop.
     private func start(
-        _ thread: LoopThread, logger: Logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() },
+        _ thread: LoopThread, logger: RaftoralLogger = .silent,
         limits: Limits = Limits(), peers: [HostPort] = [], _ register: (inout WorkflowRegistry) -> Void
     ) async throws -> RunningNode {
         let configuration = NodeConfiguration(
             address: .anyPort, dataDirectory: "/data", bootstrap: peers.isEmpty, peers: peers, limits: limits)
         return try await RunningNode.start(
-            configuration, on: thread.loop, disk: MemoryDisk(), logger: logger, workflows: register)
+            configuration, on: thread.loop, disk: MemoryDisk(), log: logger, workflows: register)
     }
 
     func testTheBodyRunsOnOtherThreadsAndTheRestOnTheLoop() async throws {
@@ -286,20 +285,7 @@ private final class LockedLines: @unchecked Sendable {
     private let lock = NSLock()
     private var lines: [String] = []
 
-    struct Handler: LogHandler {
-        let lines: LockedLines
-        var logLevel = Logger.Level.info
-        var metadata: Logger.Metadata = [:]
-
-        subscript(metadataKey key: String) -> Logger.Metadata.Value? {
-            get { metadata[key] }
-            set { metadata[key] = newValue }
-        }
-
-        func log(event: LogEvent) { lines.add("\(event.message) \(event.metadata ?? [:])") }
-    }
-
-    var logger: Logger { Logger(label: "test") { _ in Handler(lines: self) } }
+    var logger: RaftoralLogger { RaftoralLogger { self.add("\($0.message) \($0.metadata)") } }
 
     func add(_ line: String) { lock.withLock { lines.append(line) } }
 

@@ -1,6 +1,5 @@
 import Foundation
 import Glibc
-import Logging
 import Raftoral
 import RaftoralBase
 import RaftoralReactor
@@ -126,7 +125,7 @@ struct TestNodes: Sendable {
             NodeConfiguration(
                 address: address, dataDirectory: "/data", bootstrap: bootstrap, peers: peers, nodeID: nodeID,
                 discoveryTimeoutSeconds: 20),
-            on: loop, disk: disk(), logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }, report: report,
+            on: loop, disk: disk(), log: .silent, report: report,
             workflows: workflows)
     }
 
@@ -135,7 +134,7 @@ struct TestNodes: Sendable {
     ) async throws -> RunningNode {
         try await RunningNode.start(
             configuration, on: loop, disk: disk(), adminAddress: adminAddress, security: security,
-            logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() },
+            log: .silent,
             workflows: { SampleWorkflows.register(in: &$0) })
     }
 

@@ -4,7 +4,7 @@ import RaftoralTransport
 import RaftoralBase
 import XCTest
 
-/// TLS connections over loopback, one layer above sockets. What clients of other makes see is in Tests/Python/test_security.py.
+/// TLS connections over loopback, one layer above sockets. What clients of other makes see is in Tests/Python/access/test_security.py.
 final class TLSTests: LoopTestCase {
     private static let folder: Result<String, any Error> = Result {
         let folder = FileManager.default.temporaryDirectory.appendingPathComponent(

@@ -1,4 +1,3 @@
-import Logging
 import Raftoral
 import RaftoralTransport
 import XCTest
@@ -58,7 +57,7 @@ final class TraceTests: LoopTestCase {
         @Sendable func start(bootstrap: Bool, step: String) async throws -> RunningNode {
             try await RunningNode.start(
                 NodeConfiguration(address: .anyPort, dataDirectory: "/data", bootstrap: bootstrap), on: loop,
-                disk: disk, logger: LineCatcher.logger(lines),
+                disk: disk, log: LineCatcher.logger(lines),
                 workflows: { workflows in
                     workflows.register("change") { (context, _: String) in
                         let _: String = try await context.step(step) { step }
@@ -94,14 +93,5 @@ final class TraceTests: LoopTestCase {
         metadata.add("traceparent", trace.traceparent)
         XCTAssertNil(TraceContext(metadata), "two of them")
         XCTAssertNil(TraceContext(Metadata()))
-    }
-
-    func testTheProviderForLoggersOfTheProgram() {
-        XCTAssertEqual(Logger.MetadataProvider.workflowTrace.get(), [:])
-        TraceContext.$current.withValue(Self.trace) {
-            XCTAssertEqual(
-                Logger.MetadataProvider.workflowTrace.get(),
-                ["trace_id": "4bf92f3577b34da6a3ce929d0e0e4736", "span_id": "00f067aa0ba902b7"])
-        }
     }
 }

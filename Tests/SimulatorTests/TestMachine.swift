@@ -1,4 +1,3 @@
-import Logging
 import RaftoralBase
 @testable import RaftoralStorage
 import RaftoralStorageTesting
@@ -195,9 +194,7 @@ final class TestMachine {
             do throws(NodeError) {
                 let node = try await Node.start(
                     configuration, environment: environment, registry: registry,
-                    logger: Logger(label: "n1") { _ in
-                        SwiftLogNoOpLogHandler()
-                    }, report: { _ in }, wire: { SignInCalls.start(in: $0) })
+                    logger: .silent, report: { _ in }, wire: { SignInCalls.start(in: $0) })
                 node.onStop = { [unowned test] in test.stopReason = $0 }
                 test.outcome = .success(node)
             } catch {

@@ -45,9 +45,9 @@ final class ChecksumTests: XCTestCase {
     }
 
     #if arch(x86_64)
-        func test_theProcessorsInstructionIsUsedWhereThereIsOne() throws {
-            let information = try String(contentsOfFile: "/proc/cpuinfo", encoding: .utf8)
-            XCTAssertEqual(raftoral_crc32c_is_by_instruction(), information.contains("sse4_2"))
-        }
+    func test_theProcessorsInstructionIsUsedWhereThereIsOne() throws {
+        let information = try String(contentsOfFile: "/proc/cpuinfo", encoding: .utf8)
+        XCTAssertEqual(raftoral_crc32c_is_by_instruction(), information.contains("sse4_2"))
+    }
     #endif
 }

@@ -8,7 +8,7 @@ import XCTest
 /// The machine stops, the process dies, and operations fail, at every point.
 final class LogCrashTests: XCTestCase {
     func test_acknowledgedBatchesOutliveEveryCrash() {
-        // More of them: STORAGE_ROUNDS=10000 swift test --filter StorageTests
+        // More of them: STORAGE_ROUNDS=10000 swift test --disable-default-traits --filter StorageTests
         let count = ProcessInfo.processInfo.environment["STORAGE_ROUNDS"].flatMap(UInt64.init) ?? 400
         for seed in 0..<count {
             guard run(seed: seed) else { return XCTFail("seed \(seed)") }

@@ -1,5 +1,4 @@
 import Foundation
-import Logging
 import Raftoral
 import XCTest
 
@@ -34,7 +33,7 @@ private struct Delayed: Workflow {
 
 /// The short ways to declare workflows and to run a node.
 final class NodeFormTests: XCTestCase {
-    private let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
+    private let logger = RaftoralLogger.silent
     private var configuration = NodeConfiguration(
         address: HostPort(host: "127.0.0.1", port: 0), dataDirectory: NSTemporaryDirectory() + "/with-node-\(UUID())",
         bootstrap: true)
@@ -51,14 +50,14 @@ final class NodeFormTests: XCTestCase {
 
     func testRunsThatWereParkedOrDelayedDuringADeploymentTakeThePatch() async throws {
         configuration.limits.workflow.executingRunCountMax = 1
-        try await withNode(configuration, workflows: Changing(isNew: false), Delayed(), logger: logger) { node in
+        try await withNode(configuration, workflows: Changing(isNew: false), Delayed(), log: logger) { node in
             _ = try await node.start(Delayed.self, 0, id: "delayed", options: .init(delay: .seconds(86_400)))
             for id in ["parked", "executing"] {
                 let run = try await node.start(Changing.self, 0, id: id)
                 try await wait { try await run.steps == ["word"] }
             }
         }
-        try await withNode(configuration, workflows: Changing(isNew: true), Delayed(), logger: logger) { node in
+        try await withNode(configuration, workflows: Changing(isNew: true), Delayed(), log: logger) { node in
             let runs = ["parked", "executing"].map { node.workflow(Changing.self, id: $0) }
             try await wait { try await runs[1].handle.describe().summary.epoch == 2 }
             expect(try await runs[0].handle.describe().summary.epoch, is: 1)
@@ -72,12 +71,12 @@ final class NodeFormTests: XCTestCase {
 
     func testANodeEndsWithItsClosureAndResumesItsData() async throws {
         await expectFailure("the body fails") {
-            try await withNode(configuration, workflows: Listener(), logger: logger) { node -> Int in
+            try await withNode(configuration, workflows: Listener(), log: logger) { node -> Int in
                 _ = try await node.start(Listener.self, "kept ", id: "l")
                 throw WorkflowFailure("the body fails")
             }
         }
-        try await withNode(configuration, workflows: Listener(), Typed(), Inferred(), logger: logger) { node in
+        try await withNode(configuration, workflows: Listener(), Typed(), Inferred(), log: logger) { node in
             let run = node.workflow(Listener.self, id: "l")
             try await run.send(Listener.word, "word")
             expect(try await run.result(), is: "kept word")

@@ -1,4 +1,3 @@
-import Logging
 import RaftoralBase
 import RaftoralMessages
 import RaftoralRaft
@@ -55,7 +54,7 @@ final class TestGroup: Group {
         node = NodeContext(
             id: 1, clusterID: "c", incarnation: 1, address: address,
             configuration: NodeConfiguration(address: address, dataDirectory: "", limits: limits),
-            environment: environment, logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
+            environment: environment, logger: .silent)
         node.onFailure = { XCTFail("the node stops: \($0)") }
         machine = EngineMachine(group: 1, features: [], limits: limits.workflow)
         file = try Self.openStore(node, work)

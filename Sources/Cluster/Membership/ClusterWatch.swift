@@ -1,6 +1,6 @@
-import Logging
 import RaftoralBase
 import RaftoralClusterClient
+import RaftoralTelemetry
 
 /// Logs changes of leaders, and members that stop answering. Each change is logged once, and noted for the page.
 final class ClusterWatch {
@@ -95,7 +95,7 @@ final class ClusterWatch {
         if !silent.isEmpty { silent = silent.filter { peers.membership.isMember($0) } }
     }
 
-    private func described(_ peer: NodeID) -> Logger.Metadata {
+    private func described(_ peer: NodeID) -> RaftoralLogger.Metadata {
         [
             "node": "\(peer)",
             "address": "\((peer == node.id ? node.address : peers.address(of: peer))?.description ?? "unknown")",

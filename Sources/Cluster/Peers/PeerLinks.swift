@@ -1,4 +1,3 @@
-import Logging
 import RaftoralBase
 import RaftoralRaft
 import RaftoralTelemetry
@@ -10,7 +9,7 @@ import RaftoralTransport
 package final class PeerLinks {
     private let environment: Environment
     private let limits: Limits
-    private let logger: Logger
+    private let logger: RaftoralLogger
     private let greeting: Metadata
     private var links = FlatMap<NodeID, PeerLink>()
     private var random: SeededRandom
@@ -24,7 +23,7 @@ package final class PeerLinks {
     /// The last part of a snapshot has left, or was given up.
     package var onSnapshotSent: (NodeID, GroupID, _ succeeded: Bool) -> Void = { _, _, _ in }
 
-    package init(environment: Environment, limits: Limits, logger: Logger, greeting: PeerHandshake) {
+    package init(environment: Environment, limits: Limits, logger: RaftoralLogger, greeting: PeerHandshake) {
         self.environment = environment
         self.limits = limits
         self.logger = logger
@@ -115,7 +114,7 @@ final class PeerLink {
     private let greeting: Metadata
     private let limits: NodeLimits
     private let clock: any Clock
-    private let logger: Logger
+    private let logger: RaftoralLogger
     private var gate: LogRateLimiter
     private var stream: ClientStream?
     /// So much waits in the stream that parts of snapshots wait here.
@@ -130,7 +129,7 @@ final class PeerLink {
 
     init(
         peer: NodeID, address: HostPort, channel: GRPCChannel, greeting: Metadata, limits: NodeLimits,
-        clock: any Clock, logger: Logger, gate: LogRateLimiter
+        clock: any Clock, logger: RaftoralLogger, gate: LogRateLimiter
     ) {
         self.peer = peer
         self.address = address
@@ -213,8 +212,8 @@ final class PeerLink {
     /// As often as the peer likes, but for the gate.
     private func log(_ what: StaticString, _ reason: String) {
         guard let heldBack = gate.admit(what, at: clock.now) else { return }
-        logger.debug(
-            "\(what)", metadata: ["peer": "\(peer)", "reason": "\(reason)", "heldBack": "\(heldBack)"])
+        logger(
+            .debug, "\(what)", ["peer": "\(peer)", "reason": "\(reason)", "heldBack": "\(heldBack)"])
     }
 
     private func queueParts(of message: Message, group: GroupID) {

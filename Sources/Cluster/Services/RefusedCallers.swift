@@ -1,17 +1,17 @@
-import Logging
 import RaftoralAccess
 import RaftoralBase
+import RaftoralTelemetry
 import RaftoralTransport
 
 extension NodeContext {
     /// Who the caller is, for a log line. Never its token.
-    package func describe(_ caller: Caller) -> Logger.Metadata {
+    package func describe(_ caller: Caller) -> RaftoralLogger.Metadata {
         let name = configuration.access?.name(of: caller) ?? caller.identity.names.first
         return ["caller": "\(name ?? "unknown")", "address": "\(caller.remoteAddress)", "method": "\(caller.path)"]
     }
 
     func logRefusal(of caller: Caller, needing role: Method.Role, _ status: GRPCStatus) {
-        let details = { [self] () -> Logger.Metadata in
+        let details = { [self] () -> RaftoralLogger.Metadata in
             describe(caller).merging(["neededRole": "\(role.text)", "reason": "\(status.message)"]) { $1 }
         }
         // Two kinds of lines, so that strangers cannot crowd out the worker that has the wrong role.

@@ -1,13 +1,13 @@
-import Logging
 import RaftoralBase
 import RaftoralRouter
 import RaftoralStorage
+import RaftoralTelemetry
 import RaftoralTransport
 
 /// What starts a `Cluster` in this process, besides its configuration and environment.
 struct ClusterRecipe {
     let machines: StateMachines
-    let logger: Logger
+    let logger: RaftoralLogger
     let wire: (Cluster) -> Void
 }
 

@@ -1,4 +1,3 @@
-import Logging
 import RaftoralBase
 import RaftoralMessages
 import RaftoralRaft

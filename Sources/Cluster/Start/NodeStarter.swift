@@ -1,4 +1,3 @@
-import Logging
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralMessages
@@ -10,7 +9,7 @@ extension Cluster {
     /// Resumes what the data directory holds, or bootstraps, or joins. Call it on the loop. Returns once the node serves.
     /// - Parameter wire: adds services and handlers, before the first turn.
     package static func start(
-        _ configuration: NodeConfiguration, environment: Environment, machines: StateMachines, logger: Logger,
+        _ configuration: NodeConfiguration, environment: Environment, machines: StateMachines, logger: RaftoralLogger,
         report: @escaping (StartEvent) -> Void, wire: @escaping (Cluster) -> Void
     ) async throws(NodeError) -> Cluster {
         do { try configuration.limits.validate() } catch { throw .invalidLimits(error) }
@@ -32,7 +31,7 @@ final class NodeStarter {
     let configuration: NodeConfiguration
     let environment: Environment
     let machines: StateMachines
-    let logger: Logger
+    let logger: RaftoralLogger
     let report: (StartEvent) -> Void
     let wire: (Cluster) -> Void
     let dataDirectory: DataDirectory
@@ -49,7 +48,7 @@ final class NodeStarter {
     var random: SeededRandom
 
     init(
-        _ configuration: NodeConfiguration, environment: Environment, machines: StateMachines, logger: Logger,
+        _ configuration: NodeConfiguration, environment: Environment, machines: StateMachines, logger: RaftoralLogger,
         report: @escaping (StartEvent) -> Void, wire: @escaping (Cluster) -> Void, inheritance: Inheritance? = nil
     ) throws(NodeError) {
         let ports = inheritance?.ports ?? NodePorts()

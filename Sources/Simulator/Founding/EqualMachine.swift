@@ -1,4 +1,3 @@
-import Logging
 import RaftoralBase
 @_spi(Injected) @_spi(Simulation) import RaftoralCluster
 @_spi(Simulation) import RaftoralNode
@@ -50,7 +49,7 @@ final class EqualMachine: @unchecked Sendable {
     private func run(on loop: SimulatedLoop, _ environment: Environment) async {
         var configuration = configuration
         configuration.observer = self
-        let logger = Logger(label: host) { [log] _ in EventLogHandler(log: log) }
+        let logger = log.logger
         let wire: (Cluster) -> Void = { [self] in
             guard self.loop === loop else { return }
             cluster = $0

@@ -1,4 +1,3 @@
-import Logging
 import RaftoralBase
 import RaftoralCluster
 @_spi(Simulation) import RaftoralNode
@@ -45,7 +44,7 @@ final class SingleNode {
             let (single, environment) = bound.value
             single.node = try? await Node.start(
                 configuration, environment: environment, registry: WorkflowRegistry(),
-                logger: Logger(label: "node") { _ in SwiftLogNoOpLogHandler() })
+                log: .silent)
         }
         pass(.seconds(60)) { node?.observedExecutions(of: .firstWorkflows)?.rules.level == Version.protocolLevel }
     }

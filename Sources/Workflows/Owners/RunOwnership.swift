@@ -47,15 +47,15 @@ final class RunOwnership {
                 }
             }
         }
-        func logger(_ message: StaticString) -> (RunID, String) -> Void {
+        func log(_ message: StaticString) -> (RunID, String) -> Void {
             { run, reason in machine.run(run).map { node.log(.warning, message, of: $0, ["reason": "\(reason)"]) } }
         }
         if let attempts = group.attempts { runtime.admitsAttempt = { attempts.admitsAttempt() } }
         runtime.isFrozen = {
             machine.engine.split != nil && machine.engine.cache[$0.index]?.namespace?.isFrozen == true
         }
-        runtime.onMessage = logger("a run does not advance")
-        runtime.onMisuse = logger("a call of a workflow did nothing")
+        runtime.onMessage = log("a run does not advance")
+        runtime.onMisuse = log("a call of a workflow did nothing")
         runtime.onPark = { id in
             guard machine.engine.rules.readsStore, let run = machine.engine.run(id.index), run.swift.activeOwner != nil
             else {

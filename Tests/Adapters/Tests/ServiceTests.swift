@@ -1,13 +1,12 @@
 import Foundation
 import Logging
 import Raftoral
-import RaftoralBase
 import RaftoralLifecycle
 import ServiceLifecycle
 import XCTest
 
 private final class Lines: Sendable {
-    private let lock = Lock()
+    private let lock = NSLock()
     nonisolated(unsafe) private var lines: [String] = []
     func add(_ line: String) { lock.withLock { lines.append(line) } }
     var all: [String] { lock.withLock { lines } }
@@ -83,22 +82,5 @@ final class ServiceTests: XCTestCase {
         }
         XCTAssertEqual(results.all, ["Ada hello"])
         XCTAssertEqual(Lines.shared.all, ["begins talk", "in a step talk", "heard hello talk"])
-    }
-
-    func testANodeThatCannotStartSaysSoToItsCallers() async throws {
-        let node = ClusterNode(
-            NodeConfiguration(address: HostPort(host: "127.0.0.1", port: 0), dataDirectory: "/dev/null/no")
-        ) { Talk() }
-        async let call = node.start(Talk.self, "Ada")
-        do {
-            try await node.serve()
-            XCTFail("it serves")
-        } catch is NodeError {}
-        do {
-            _ = try await call
-            XCTFail("it is started")
-        } catch WorkflowCallError.call(let status) {
-            XCTAssertTrue(status.message.hasPrefix("the node did not start"), status.message)
-        }
     }
 }

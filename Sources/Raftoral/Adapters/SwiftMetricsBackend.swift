@@ -1,3 +1,4 @@
+#if Metrics
 import CoreMetrics
 import RaftoralTelemetry
 
@@ -87,3 +88,4 @@ private final class HistogramAdapter: RecorderHandler, TimerHandler {
     func record(_ value: Double) { histogram.observe(value) }
     func recordNanoseconds(_ duration: Int64) { histogram.observe(Double(duration) / 1e9) }
 }
+#endif

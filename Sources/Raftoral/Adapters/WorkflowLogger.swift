@@ -1,3 +1,4 @@
+#if Logging
 import Logging
 import RaftoralRuntime
 
@@ -8,9 +9,7 @@ extension WorkflowContext {
         var logger = Logger(label: "raftoral.workflow") { label in
             ReplayAwareHandler(base: Logger(label: label), context: self)
         }
-        logger[metadataKey: "workflow"] = "\(workflowID)"
-        logger[metadataKey: "type"] = "\(workflowType)"
-        logger[metadataKey: "run"] = "\(runID)"
+        for (key, value) in logFields { logger[metadataKey: key] = .string(value) }
         return logger
     }
 }
@@ -45,3 +44,4 @@ extension Logger.MetadataProvider {
     /// Adds the trace of the run whose code logs: for `LoggingSystem.bootstrap(_:metadataProvider:)`.
     public static let workflowTrace = Logger.MetadataProvider { TraceContext.current?.logMetadata ?? [:] }
 }
+#endif

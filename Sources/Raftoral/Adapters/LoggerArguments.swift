@@ -1,0 +1,96 @@
+#if Logging
+import Logging
+import RaftoralAccess
+import RaftoralBase
+import RaftoralCluster
+import RaftoralNode
+import RaftoralReactor
+import RaftoralRuntime
+import RaftoralTelemetry
+
+// Each declaration with a `log:` argument has an overload here whose `logger:` is of swift-log. The others are disfavored, so
+// a call that has neither label is not ambiguous.
+
+/// Runs `body` with a node in this process, which writes to a logger of swift-log.
+public func withNode<Output>(
+    _ configuration: NodeConfiguration, workflows: any Workflow..., codec: (any PayloadCodec)? = nil,
+    adminAddress: HostPort? = nil, security: SecurityFiles = SecurityFiles(),
+    logger: Logger = Logger(label: "raftoral"), body: (_ node: RunningNode) async throws -> Output
+) async throws -> Output {
+    try await runNode(
+        configuration, workflows: workflows, codec: codec, adminAddress: adminAddress, security: security,
+        log: RaftoralLogger(logger), body: body)
+}
+
+extension ClusterNode {
+    /// A node that writes to a logger of swift-log.
+    public convenience init(
+        _ configuration: NodeConfiguration, adminAddress: HostPort? = nil, security: SecurityFiles = SecurityFiles(),
+        logger: Logger = Logger(label: "raftoral"), codec: (any PayloadCodec)? = nil,
+        @WorkflowList workflows: () -> [any Workflow]
+    ) {
+        self.init(
+            configuration, adminAddress: adminAddress, security: security, log: RaftoralLogger(logger), codec: codec,
+            workflows: workflows)
+    }
+}
+
+extension RunningNode {
+    /// Starts a node that writes to a logger of swift-log.
+    public static func start(
+        _ configuration: NodeConfiguration, on loop: EventLoop, disk: any Disk = FileDisk(),
+        adminAddress: HostPort? = nil, security files: SecurityFiles = SecurityFiles(),
+        logger: Logger = Logger(label: "raftoral"),
+        onStop: @escaping @Sendable (NodeError) -> Void = { _ in },
+        report: @escaping @Sendable (StartEvent) -> Void = { _ in },
+        onAdminListening: @escaping @Sendable (HostPort) -> Void = { _ in },
+        workflows register: (inout WorkflowRegistry) throws -> Void
+    ) async throws -> RunningNode {
+        try await start(
+            configuration, on: loop, disk: disk, adminAddress: adminAddress, security: files,
+            log: RaftoralLogger(logger), onStop: onStop, report: report, onAdminListening: onAdminListening,
+            workflows: register)
+    }
+}
+
+extension Node {
+    /// Starts a node that writes to a logger of swift-log. Call it on the loop.
+    public static func start(
+        _ configuration: NodeConfiguration, environment: Environment, registry: WorkflowRegistry, logger: Logger,
+        report: @escaping (StartEvent) -> Void = { _ in }
+    ) async throws(NodeError) -> Node {
+        try await start(
+            configuration, environment: environment, registry: registry, log: RaftoralLogger(logger), report: report)
+    }
+
+    @available(*, deprecated, renamed: "start(_:environment:registry:logger:report:)")
+    public static func start(
+        _ configuration: NodeConfiguration, seams: Environment, registry: WorkflowRegistry, logger: Logger,
+        report: @escaping (StartEvent) -> Void = { _ in }
+    ) async throws(NodeError) -> Node {
+        try await start(configuration, environment: seams, registry: registry, logger: logger, report: report)
+    }
+}
+
+extension ClusterTransport {
+    /// A transport that writes to a logger of swift-log.
+    public convenience init(
+        local: PeerAddress, clusterID: String = "", peers: [PeerAddress] = [], on loop: EventLoop,
+        limits: Limits = Limits(), logger: Logger = Logger(label: "raftoral.transport")
+    ) {
+        self.init(
+            local: local, clusterID: clusterID, peers: peers, on: loop, limits: limits, log: RaftoralLogger(logger))
+    }
+}
+
+extension Security {
+    /// Reads the files, and reports their changes to a logger of swift-log.
+    public convenience init(
+        _ files: SecurityFiles, environment: Environment, files disk: any Disk, limits: Limits,
+        metrics: MetricsRegistry, logger: Logger
+    ) throws(SecurityFailure) {
+        try self.init(
+            files, environment: environment, files: disk, limits: limits, metrics: metrics, log: RaftoralLogger(logger))
+    }
+}
+#endif

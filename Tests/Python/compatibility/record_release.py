@@ -10,8 +10,10 @@ import subprocess
 import tarfile
 
 import grpc
+import pytest
 
 from compatibility import (
+    recorded_clusters,
     recorded_corrections,
     recorded_features,
     recorded_jobs,
@@ -35,9 +37,9 @@ def new_folder(name):
     return folder
 
 
-def pack(processes, path):
+def pack(processes, path, name="data"):
     with tarfile.open(path, f"w:{path.suffix[1:]}") as archive:
-        archive.add(processes.directory / "data", "data")
+        archive.add(processes.directory / name, name)
 
 
 def play(recorder, scenarios, *arguments):
@@ -148,6 +150,19 @@ def test_record_the_log_of_a_cluster_that_began_with_the_first_release(processes
         play_swift(recorder, "after the upgrade ")
 
     record(processes, new_folder("upgraded-log"), read_json(FIRST_RELEASE / "log/entries.json.gz"), workload)
+
+
+@pytest.fixture(scope="module")
+def covered_variants():
+    return set()
+
+
+@pytest.mark.parametrize("scenario", recorded_clusters.SCENARIOS)
+def test_record_an_archived_log(processes, scenario, covered_variants):
+    states = scenario(processes).finish(covered_variants)
+    folder = new_folder(f"archived-logs/{scenario.__name__.replace('_', '-')}")
+    write_json(folder / "states.json.gz", states)
+    pack(processes, folder / "archive.tar.xz", "archive")
 
 
 def test_record_the_list_of_commands():

@@ -130,8 +130,11 @@ def slots_of_attempts_that_outlive_their_run(recorder):
         run.signal()
         end(run)
         Run(recorder, f"after {run.name}").begin(activity("1", task_queue={"name": run.name}))
-        run.poll_activity()
         run.heartbeat(task)
+        if name in ("completed", "deleted"):
+            # The answer frees the slot. The other attempts keep theirs.
+            run.complete_activity(task)
+            run.poll_activity()
     set_limit(recorder, task_queue="job with a slot")
     job = Job(recorder, "job with a slot")
     job.poll_activity()
@@ -301,7 +304,7 @@ def webhooks(recorder):
         with URLServer() as server:
             run = Run(recorder, f"webhook with {statuses}").begin(finish(), **to(server))
             for status in statuses:
-                server.next().answer(status, retry_after=20)
+                server.next().answer(status, retry_after=3)
             wait_for("the answers are recorded", lambda run=run, sent=statuses: run.describe().callbacks[0].attempt >= len(sent))
     with URLServer() as server:
         Run(recorder, "webhook of a retry").begin(fail(), retry_policy=NEVER_AGAIN, **to(server))

@@ -151,4 +151,13 @@ def batch_reset_under_a_limit(recorder):
     for number in range(3):
         Run(recorder, f"again {number}").begin(fail(), workflow_type={"name": "Again"})
     start_job(recorder, "again", "again", reset_operation={"options": {"first_workflow_task": {}}})
+
+    def has_ended():
+        """Each reset waits for the slot of the one before it."""
+        let_pass(recorder, 0.5)
+        for number in range(3):
+            Run(recorder, f"again {number}").terminate()
+        return recorder.ask(TEMPORAL, "DescribeBatchOperation", job_id="again").HasField("close_time")
+
+    wait_for("the job ends", has_ended)
     wait_for_job(recorder, "again")

@@ -69,8 +69,8 @@ def result_fields(answer):
     return fields
 
 
-def log_entries(folder):
-    """The commands of group 1 by index, with their envelopes: docs/internals/disk-format.md."""
+def log_entries(folder, wanted_group=1):
+    """The commands of a group by index, with their envelopes: docs/internals/disk-format.md."""
     entries = {}
     for segment in sorted(folder.glob("*.log")):
         data, batch = segment.read_bytes(), 64
@@ -80,7 +80,7 @@ def log_entries(folder):
             for _ in range(record_count):
                 length, kind, count, group, first = struct.unpack_from("<IB3xIQQ", data, record + 4)
                 place = record + 32
-                for index in range(first, first + count) if (kind, group) == (1, 1) else ():
+                for index in range(first, first + count) if (kind, group) == (1, wanted_group) else ():
                     byte_count, entry_kind = struct.unpack_from("<IB", data, place + 8)
                     if byte_count and entry_kind == 0:
                         entries[index] = data[place + 16:place + 16 + byte_count]
@@ -91,6 +91,8 @@ def log_entries(folder):
 
 
 def command_kind(entry):
+    if other := {0: "mark", 1: "fence"}.get(entry[ENVELOPE.size]):
+        return other
     command = pb.WorkflowCommand.FromString(entry[ENVELOPE.size:])
     return min(decode(command.execution.command)) if command.HasField("execution") else command.WhichOneof("command")
 

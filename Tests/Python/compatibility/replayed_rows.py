@@ -23,6 +23,8 @@ TABLES = [
     "engine", "namespaces WHERE record NOT NULL", "variables", "nexus_endpoints", "batch_jobs", "deployments", "version_counts",
     "schedules", "schedule_definitions", "schedule_outcomes", "time_zones", f"slot_counts WHERE {LIVE}",
 ]
+# A store gets these tables with their first rows.
+OPTIONAL_TABLES = ["fence", "message_answers"]
 
 
 def digest(value):
@@ -38,7 +40,8 @@ def rows_of(store):
             *(f"state field {number}: {[digest(value) for value in values]}" for number, values in decode(state).items()),
             *(f"event {event.event_id} of type {event.event_type}: {digest(data)}" for event, data in events),
         ]
-    for table in TABLES:
+    present = {name for (name,) in store.execute("SELECT name FROM sqlite_master")}
+    for table in TABLES + [name for name in OPTIONAL_TABLES if name in present]:
         rows[table.split()[0]] = [str([digest(value) for value in row]) for row in store.execute(f"SELECT * FROM {table}")]
     return rows
 

@@ -5,11 +5,13 @@ import base64
 
 import pytest
 
+from compatibility.archived_logs import rows_at
 from compatibility.recorder import command_kind
 from compatibility.releases import RELEASES, Caller, differences, read_json, unpack
 from compatibility.replayed_rows import changed_rows, replay
 
 LOGS = sorted(str(path.parent.relative_to(RELEASES)) for path in RELEASES.glob("*/*/views.json.gz"))
+ARCHIVED_LOGS = sorted(str(path.relative_to(RELEASES)) for path in RELEASES.glob("*/archived-logs/*"))
 
 # Wrong answers of a release. 0.2.0 gave the outcome of one update for another id, which Unicode calls equivalent.
 CORRECTED = {"update e\u0301 of equivalent requests"}
@@ -53,11 +55,22 @@ def test_a_released_log_leads_to_the_same_state_and_events_byte_for_byte(process
     assert not found, f"{len(found)} differences; a change of `apply` needs a rule:\n" + "\n".join(found[:40])
 
 
+@pytest.mark.parametrize("log", ARCHIVED_LOGS)
+def test_an_archived_log_passes_through_the_same_states_byte_for_byte(processes, log):
+    unpack(RELEASES / log / "archive.tar.xz", processes.directory)
+    for state in read_json(RELEASES / log / "states.json.gz")["states"]:
+        found = list(changed_rows(rows_at(processes, state["group"], state["index"]), state["rows"]))
+        point = f"entry {state['index']} of group {state['group']} ({state['about']})"
+        assert not found, f"{len(found)} differences after {point}; a change of `apply` needs a rule:\n" + "\n".join(found[:40])
+
+
 @pytest.mark.parametrize("release", sorted({log.split("/")[0] for log in LOGS} - {"8b00aee", "343bc61"}))
 def test_the_logs_of_a_release_have_each_of_its_commands(release):
     """The first two releases have no list. Only the logs of new clusters count, because all their entries have the level."""
     entries = [entry for log in ("log", "features-log") for entry in read_json(RELEASES / release / log / "entries.json.gz")]
     recorded = {command_kind(base64.b64decode(entry["data"])) for entry in entries if entry["index"] > 1}
+    for path in (RELEASES / release).glob("archived-logs/*/states.json.gz"):
+        recorded.update(read_json(path)["commands"])
     commands = read_json(RELEASES / release / "commands.json.gz")
     assert [name for name, kind in commands.items() if kind not in recorded] == []
     assert recorded == set(commands.values())
@@ -66,7 +79,7 @@ def test_the_logs_of_a_release_have_each_of_its_commands(release):
 def test_every_release_has_a_recorded_log():
     table = (RELEASES.parents[1] / "docs/operating/upgrading.md").read_text().partition("\n## Releases\n")[2]
     commits = [row.split("`")[1][:7] for row in table.splitlines() if row.startswith("|") and "`" in row]
-    assert commits and {f"{commit}/log" for commit in commits} <= set(LOGS)
+    assert commits and set(commits) <= {log[:7] for log in LOGS if log.endswith("/log")}
 
 
 def test_an_answer_may_gain_fields_and_nothing_else():

@@ -11,7 +11,7 @@ final class ObservabilityTests: LoopTestCase {
         metrics.counter("my-app.calls_total", help: "Calls.", labels: [("kind", "a")]).increment(by: 3)
         metrics.histogram("work_seconds", help: "Work.").observe(0.002)
         metrics.gauge("depth", help: "Depth.").set(7)
-        metrics.histogram("size", help: "Size.", bounds: [10, 20]).observe(15)
+        metrics.histogram("size", help: "Size.", bounds: [10, 20]).observe(15.0)
         metrics.gauge("last", help: "The last value.").set(2.5)
         metrics.counter("spent_total", help: "Costs.").increment(by: 0.5)
         try onLoop {

@@ -36,6 +36,8 @@ pytestmark = pytest.mark.skipif(not PREVIOUS, reason="RAFTORAL_PREVIOUS is not s
 FUNCTIONS_LEVEL = 5
 # The first protocol level whose state stores need no migration. They keep their format until the level rises.
 STORE_LEVEL = 7
+# The first protocol level with several workflow groups, and with non-voters.
+GROUPS_LEVEL = 8
 
 
 @pytest.fixture
@@ -236,6 +238,20 @@ def test_an_upgraded_cluster_is_split_with_its_running_workflows(processes, prev
     groups.command("cluster", "verify")
 
 
+@pytest.mark.parametrize("upgraded", [1, 2])
+def test_shards_of_both_versions_finish_their_workflows_together(processes, previous, upgraded):
+    groups = Groups(previous)
+    if groups.entry.status().protocol_level < GROUPS_LEVEL:
+        pytest.skip("the previous version has only one workflow group")
+    runs = asyncio.run(asyncio.wait_for(stored_runs.start_all(previous, groups.entry), PATIENCE))
+    features = asyncio.run(stored_features.start_all(previous, groups.entry))
+    nodes = {1: groups[1], 2: groups[groups.halve(1, "default", "shop")]}[upgraded]
+    exchange(nodes, 0, processes)
+    asyncio.run(asyncio.wait_for(stored_runs.finish_all(processes, groups.entry, runs), PATIENCE))
+    asyncio.run(asyncio.wait_for(stored_features.finish_all(processes, groups.entry, features), PATIENCE))
+    groups.command("cluster", "verify")
+
+
 def test_what_a_new_leader_proposes_has_the_same_result_in_both_versions(processes, previous):
     """The recorded logs cannot show this: their commands have no field that the previous version ignores."""
     flags = ("--allow-url", "http://127.0.0.1:*")
@@ -411,12 +427,16 @@ def test_an_equal_node_replaces_itself_among_nodes_of_the_previous_version(proce
     for place in (1, 2):
         site.start(place, "--peers", first.address)
     cluster = site.settle()
+    old_level = first.status().protocol_level
     site.processes, site.flags = processes, equal
     site.lose(0)
     site.start(0)
     assert site.settle() == cluster
     non_voter = processes.node(*equal, "--non-voter")
-    says(non_voter, "upgrade them first")
+    if old_level < GROUPS_LEVEL:
+        says(non_voter, "upgrade them first")
+    else:
+        non_voter.wait_until_running()
     for place in (1, 2):
         site.kill(place)
         site.start(place).wait_until_running()

@@ -4,6 +4,7 @@ import RaftoralTesting
 
 struct Talk: Workflow {
     func run(_ word: String, _ context: Context<Self>) async throws -> String {
+        guard !word.isEmpty else { throw WorkflowFailure("nothing to say") }
         context.logger.info("says \(word)")
         return word
     }
@@ -38,6 +39,8 @@ struct Program {
         let node = try await RunningNode.start(configuration, on: thread.loop, disk: MemoryDisk()) {
             $0.register(Talk())
         }
+        // The node logs this failure.
+        _ = try? await node.start(Talk.self, "").result()
         _ = try await node.start(Talk.self, "hello").result()
         await node.shutdown()
         await thread.end()

@@ -1,5 +1,5 @@
-import ArgumentParser
 import Glibc
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralMessages
@@ -7,18 +7,18 @@ import RaftoralReactor
 import RaftoralStorage
 
 package struct BackupCommand: ClientCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "backup", abstract: "Write all workflows and variables of a running cluster to a file.",
-        discussion: """
+    package static let info = CommandInfo(
+        name: "backup", summary: "Write all workflows and variables of a running cluster to a file.",
+        details: """
             The file has everything that the cluster had acknowledged before the command began. It comes from the first \
             node of --address that can make it. It is a SQLite database: sqlite3 FILE 'SELECT * FROM workflows' shows \
             Swift workflows. 'raftoral restore' makes a new cluster from it. With several workflow groups the backup is a folder \
             with one such file for each group, all of one time.
             """)
-    @OptionGroup package var options: ClientOptions
-    @Option(help: "The file or folder to write, or - for standard output.", completion: .file()) var out: String
+    @Include package var options: ClientOptions
+    @Option(help: "The file or folder to write, or - for standard output.", completion: .file) var out: String
     @Flag(help: "Replace the file if it exists.") var force = false
-    @Option(help: ArgumentHelp("Only this workflow group, as a file. Default: all groups.", valueName: "id"))
+    @Option(help: Help("Only this workflow group, as a file. Default: all groups.", valueName: "id"))
     var onlyGroup: UInt64?
 
     package init() {}

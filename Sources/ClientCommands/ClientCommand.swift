@@ -1,4 +1,4 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralProtobuf
@@ -6,26 +6,27 @@ import RaftoralReactor
 import RaftoralTransport
 
 /// What every client command takes.
-package struct ClientOptions: ParsableArguments {
+package struct ClientOptions: ArgumentGroup {
+    package static let isCommon = true
     static let defaultAddress = HostPort(host: "127.0.0.1", port: 5001)
 
     @Option(
-        name: [.customShort("a"), .customLong("address")],
+        "-a --address",
         help: """
             Nodes of the cluster: HOST:PORT, separated by commas. (default: 127.0.0.1:5001; if nothing listens there, \
             'raftoral dev' at 127.0.0.1:7233)
             """, transform: PeerList.argument)
     var givenAddress: PeerList?
 
-    @Option(name: .shortAndLong, help: "The output format.")
+    @Option("--output -o", help: "The output format.")
     package var output: OutputFormat = .table
 
-    @Option(help: ConfigOption.help, completion: .file()) var config: String?
+    @Option(help: ConfigOption.help, completion: .file) var config: String?
 
-    @OptionGroup(title: "TLS and access") var security: ClientSecurityOptions
+    @Include(title: "TLS and access") var security: ClientSecurityOptions
 
     @Option(
-        name: .customLong("timeout"),
+        "--timeout",
         help: .duration("How long to wait for a response. (default: 15s; no limit for the result of a workflow)"),
         transform: TimeSpan.waitSeconds)
     var givenTimeout: UInt64?
@@ -38,14 +39,14 @@ package struct ClientOptions: ParsableArguments {
 
     package func validate() throws {
         guard (1...86_400).contains(timeout) else {
-            throw ValidationError("--timeout is from 1 to 86400 seconds.")
+            throw UsageError("--timeout is from 1 to 86400 seconds.")
         }
     }
 }
 
 /// What the commands about workflows take besides.
-package struct NamespaceOption: ParsableArguments {
-    @Option(name: .shortAndLong, help: "The namespace. (default: default)")
+package struct NamespaceOption: ArgumentGroup {
+    @Option("--namespace -n", help: "The namespace. (default: default)")
     package var namespace: String = ""
 
     package init() {}
@@ -57,7 +58,7 @@ package struct NamespaceOption: ParsableArguments {
 package enum OutputFormat: String, Choice { case table, json }
 
 /// A command that asks a node something.
-package protocol ClientCommand: ParsableCommand {
+package protocol ClientCommand: ProgramCommand {
     var options: ClientOptions { get }
     /// Whether its calls have the token of `raftoral login`, unless it is given another one.
     var usesLogin: Bool { get }

@@ -1,6 +1,6 @@
-import ArgumentParser
 import FoundationEssentials
 import RaftoralAccess
+import RaftoralArguments
 import RaftoralBase
 
 /// The help of the files by which a node or a client speaks TLS.
@@ -13,28 +13,21 @@ package enum TLSHelp {
     package static let trusted = "PEM file of the CAs to accept. Default: the system's CAs."
 }
 
-/// A variable of Temporal's environment configuration that holds a token or PEM text, in the place of a file.
-package enum VariableFile {
-    package static func path(_ variable: String) -> String { "$" + variable }
-
-    package static func isOne(_ path: String) -> Bool { path.hasPrefix("$TEMPORAL_") }
-}
-
 /// How a client command proves who it is, and which CAs it trusts.
-package struct ClientSecurityOptions: ParsableArguments {
+package struct ClientSecurityOptions: ArgumentGroup {
     @Flag(help: "Use TLS, and accept the system's CAs. Implied by --tls-ca and --tls-cert.")
     var tls = false
 
-    @Option(help: ArgumentHelp(TLSHelp.certificate), completion: .file()) var tlsCert: String?
-    @Option(help: ArgumentHelp(TLSHelp.key), completion: .file()) var tlsKey: String?
-    @Option(help: ArgumentHelp(TLSHelp.trusted), completion: .file()) var tlsCA: String?
+    @Option(help: Help(TLSHelp.certificate), completion: .file) var tlsCert: String?
+    @Option(help: Help(TLSHelp.key), completion: .file) var tlsKey: String?
+    @Option(help: Help(TLSHelp.trusted), completion: .file) var tlsCA: String?
 
     @Option(help: "The name that the certificates of nodes must have. Turns TLS on. Default: the host that is called.")
     var tlsServerName: String?
 
     @Option(
         help: "File whose first line is the bearer token. Default: RAFTORAL_TOKEN in the environment.",
-        completion: .file())
+        completion: .file)
     var tokenFile: String?
 
     package init() {}

@@ -1,11 +1,11 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralMessages
 
 /// `raftoral cluster …`
 package enum ClusterCommands {
-    package static let all: [any ParsableCommand.Type] = [
+    package static let all: [any NamedCommand.Type] = [
         Status.self, Members.self, Remove.self, Replace.self, TransferLeader.self, Upgrade.self, Verify.self,
     ]
 
@@ -15,9 +15,9 @@ package enum ClusterCommands {
     }
 
     struct Status: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "status", abstract: "Show every node of the cluster.")
-        @OptionGroup var options: ClientOptions
+        static let info = CommandInfo(
+            name: "status", summary: "Show every node of the cluster.")
+        @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let asked = try await client.call(ClusterStatusRequest(allGroups: true))
@@ -99,9 +99,9 @@ package enum ClusterCommands {
     }
 
     struct TransferLeader: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "transfer-leader", abstract: "Transfer the leadership of a group to a node.")
-        @OptionGroup var options: ClientOptions
+        static let info = CommandInfo(
+            name: "transfer-leader", summary: "Transfer the leadership of a group to a node.")
+        @Include var options: ClientOptions
         @Argument(help: "The node's id.") var node: UInt64
         @Option(help: "The group: 0 has the membership, the others have workflows. Default: the node's workflow group.")
         var group: UInt64?

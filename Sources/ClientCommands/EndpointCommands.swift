@@ -1,25 +1,23 @@
-import ArgumentParser
 import FoundationEssentials
+import RaftoralArguments
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// `raftoral endpoint …`, by the calls of Temporal's API.
-package struct EndpointCommand: ParsableCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "endpoint", abstract: "Create, show, change and delete Nexus endpoints.",
-        discussion: "Workflows of all namespaces call Nexus operations by the name of an endpoint.",
+package struct EndpointCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "endpoint", summary: "Create, show, change and delete Nexus endpoints.",
+        details: "Workflows of all namespaces call Nexus operations by the name of an endpoint.",
         subcommands: [Create.self, Describe.self, List.self, Update.self, Delete.self])
 
-    package init() {}
-
-    struct Name: ParsableArguments {
+    struct Name: ArgumentGroup {
         @Argument(help: "The endpoint's name.") var name: String
 
         // A node would list all endpoints.
-        func validate() throws { if name.isEmpty { throw ValidationError("The name of the endpoint is empty.") } }
+        func validate() throws { if name.isEmpty { throw UsageError("The name of the endpoint is empty.") } }
     }
 
-    struct Details: ParsableArguments {
+    struct Details: ArgumentGroup {
         @Option(help: "The namespace of the workers that handle its operations.") var targetNamespace: String?
         @Option(help: "The task queue that these workers poll.") var targetTaskQueue: String?
         @Option(help: "The URL that handles its operations, instead of workers.") var targetUrl: String?
@@ -29,7 +27,7 @@ package struct EndpointCommand: ParsableCommand {
 
         func validate() throws {
             guard namesWorkers, targetUrl != nil else { return }
-            throw ValidationError("Give either --target-url, or --target-namespace and --target-task-queue.")
+            throw UsageError("Give either --target-url, or --target-namespace and --target-task-queue.")
         }
 
         /// What is not given stays as it is.
@@ -50,15 +48,15 @@ package struct EndpointCommand: ParsableCommand {
     }
 
     struct Create: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "create", abstract: "Create an endpoint.")
+        static let info = CommandInfo(name: "create", summary: "Create an endpoint.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Name
-        @OptionGroup var details: Details
+        @Include var options: ClientOptions
+        @Include var target: Name
+        @Include var details: Details
 
         func validate() throws {
             guard details.targetTaskQueue == nil, details.targetUrl == nil else { return }
-            throw ValidationError("Give the target: --target-task-queue with --target-namespace, or --target-url.")
+            throw UsageError("Give the target: --target-task-queue with --target-namespace, or --target-url.")
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -68,10 +66,10 @@ package struct EndpointCommand: ParsableCommand {
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "describe", abstract: "Show an endpoint.")
+        static let info = CommandInfo(name: "describe", summary: "Show an endpoint.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Name
+        @Include var options: ClientOptions
+        @Include var target: Name
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let view = EndpointView(try await client.endpoint(target.name))
@@ -83,9 +81,9 @@ package struct EndpointCommand: ParsableCommand {
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "list", abstract: "List the endpoints.")
+        static let info = CommandInfo(name: "list", summary: "List the endpoints.")
 
-        @OptionGroup var options: ClientOptions
+        @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let pages = try await client.pages(next: \.nextPageToken) {
@@ -99,17 +97,17 @@ package struct EndpointCommand: ParsableCommand {
     }
 
     struct Update: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "update", abstract: "Change the target or the description of an endpoint.",
-            discussion: "Requests that wait for a handler go to the new target.")
+        static let info = CommandInfo(
+            name: "update", summary: "Change the target or the description of an endpoint.",
+            details: "Requests that wait for a handler go to the new target.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Name
-        @OptionGroup var details: Details
+        @Include var options: ClientOptions
+        @Include var target: Name
+        @Include var details: Details
 
         func validate() throws {
             guard !details.namesWorkers, details.targetUrl == nil, details.description == nil else { return }
-            throw ValidationError(
+            throw UsageError(
                 "Give what to change: --target-namespace, --target-task-queue, --target-url or --description.")
         }
 
@@ -122,12 +120,12 @@ package struct EndpointCommand: ParsableCommand {
     }
 
     struct Delete: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "delete", abstract: "Delete an endpoint.",
-            discussion: "Its operations that no handler has started yet fail.")
+        static let info = CommandInfo(
+            name: "delete", summary: "Delete an endpoint.",
+            details: "Its operations that no handler has started yet fail.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Name
+        @Include var options: ClientOptions
+        @Include var target: Name
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let old = try await client.endpoint(target.name)

@@ -1,6 +1,6 @@
-import ArgumentParser
 import FoundationEssentials
 import Glibc
+import RaftoralArguments
 import RaftoralBase
 import RaftoralMessages
 import RaftoralReactor
@@ -26,7 +26,7 @@ package final class LocalCluster {
     package static func run(addresses: [HostPort], folder: String?, flags: [String]) throws {
         let loop = try EventLoop()
         let environment = loop.environment(disk: FileDisk(), randomSeed: .random(in: .min ... .max))
-        let client = ClusterClient(environment: environment, options: try ClientOptions.parse([]))
+        let client = ClusterClient(environment: environment, options: ClientOptions())
         let cluster = LocalCluster(addresses: addresses, folder: folder, flags: flags, client: client)
         let signals = loop.onSignal([SIGINT, SIGTERM, SIGHUP]) { _ in cluster.isStopping = true }
         let bound = LoopBound(cluster, to: loop)

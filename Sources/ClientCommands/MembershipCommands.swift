@@ -1,14 +1,14 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralMessages
 
 extension ClusterCommands {
     struct Members: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "members",
-            abstract: "Show the members, and their role in each group as the group's leader sees it.")
-        @OptionGroup var options: ClientOptions
+        static let info = CommandInfo(
+            name: "members",
+            summary: "Show the members, and their role in each group as the group's leader sees it.")
+        @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let asked = try await client.call(ClusterStatusRequest(allGroups: true))
@@ -77,10 +77,10 @@ extension ClusterCommands {
     }
 
     struct Remove: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "remove", abstract: "Remove a node permanently, and wait until every group works without it.")
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var removal: RemovalOptions
+        static let info = CommandInfo(
+            name: "remove", summary: "Remove a node permanently, and wait until every group works without it.")
+        @Include var options: ClientOptions
+        @Include var removal: RemovalOptions
         @Argument(help: "The node's id.") var node: UInt64
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -90,21 +90,21 @@ extension ClusterCommands {
     }
 
     struct Replace: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "replace",
-            abstract: "Replace a node, which may be up or down, by another one that has joined.",
-            discussion: """
+        static let info = CommandInfo(
+            name: "replace",
+            summary: "Replace a node, which may be up or down, by another one that has joined.",
+            details: """
                 Start the new node first: raftoral serve --peers …. This command waits until it has caught up in every group, \
                 then removes the old one. A spare node first joins the group of the old one. The command can be \
                 repeated at any time.
                 """)
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var removal: RemovalOptions
+        @Include var options: ClientOptions
+        @Include var removal: RemovalOptions
         @Argument(help: "The id of the node to remove.") var old: UInt64
         @Argument(help: "The id of the node that replaces it.") var new: UInt64
 
         func validate() throws {
-            if old == new { throw ValidationError("A node cannot replace itself.") }
+            if old == new { throw UsageError("A node cannot replace itself.") }
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -130,7 +130,7 @@ extension ClusterCommands {
     }
 }
 
-struct RemovalOptions: ParsableArguments {
+struct RemovalOptions: ArgumentGroup {
     @Option(
         help: .duration(
             "How long to wait until every group works without the node, such as 5m. A number counts seconds, and 0 does not wait."
@@ -141,7 +141,7 @@ struct RemovalOptions: ParsableArguments {
     var force = false
 
     func validate() throws {
-        guard wait <= 86_400 else { throw ValidationError("--wait is up to 86400 seconds.") }
+        guard wait <= 86_400 else { throw UsageError("--wait is up to 86400 seconds.") }
     }
 
     func remove(_ node: NodeID, _ client: ClusterClient, _ watch: MembershipWatch) async throws(ClientFailure) {

@@ -1,28 +1,26 @@
-import ArgumentParser
 import FoundationEssentials
+import RaftoralArguments
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// `raftoral operation …`, by the calls of Temporal's API.
-package struct OperationCommand: ParsableCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "operation", abstract: "Manage standalone Nexus operations.",
+package struct OperationCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "operation", summary: "Manage standalone Nexus operations.",
         subcommands: [Describe.self, List.self, Cancel.self, Terminate.self, Delete.self])
 
-    package init() {}
-
-    struct Target: ParsableArguments {
+    struct Target: ArgumentGroup {
         @Argument(help: "The operation's id.") var id: String
-        @Option(name: .run, help: "The run's id. Default: the newest run.") var runID: String = ""
-        @OptionGroup var scope: NamespaceOption
+        @Option("--run --run-id", help: "The run's id. Default: the newest run.") var runID: String = ""
+        @Include var scope: NamespaceOption
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "describe", abstract: "Show an operation, and why it waits.")
+        static let info = CommandInfo(
+            name: "describe", summary: "Show an operation, and why it waits.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let answer = try await client.call(
@@ -36,16 +34,16 @@ package struct OperationCommand: ParsableCommand {
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "list", abstract: "List operations: the open ones first, newest first.")
+        static let info = CommandInfo(
+            name: "list", summary: "List operations: the open ones first, newest first.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
-        @Option(name: .shortAndLong, help: "A filter, such as \"Endpoint = 'payments'\".") var query: String = ""
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
+        @Option("--query -q", help: "A filter, such as \"Endpoint = 'payments'\".") var query: String = ""
         @Option(help: "The maximum number of operations, up to 1000.") var limit: Int32 = 100
 
         func validate() throws {
-            guard (1...1_000).contains(limit) else { throw ValidationError("--limit is from 1 to 1000.") }
+            guard (1...1_000).contains(limit) else { throw UsageError("--limit is from 1 to 1000.") }
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -64,11 +62,11 @@ package struct OperationCommand: ParsableCommand {
     }
 
     struct Cancel: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "cancel", abstract: "Ask the handler of an operation to cancel it.")
+        static let info = CommandInfo(
+            name: "cancel", summary: "Ask the handler of an operation to cancel it.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
         @Option(help: "The reason, which is stored with the operation.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -81,11 +79,11 @@ package struct OperationCommand: ParsableCommand {
     }
 
     struct Terminate: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "terminate", abstract: "End an operation at once. Its handler continues.")
+        static let info = CommandInfo(
+            name: "terminate", summary: "End an operation at once. Its handler continues.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
         @Option(help: "The reason, which is stored with the operation.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -98,11 +96,11 @@ package struct OperationCommand: ParsableCommand {
     }
 
     struct Delete: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "delete", abstract: "Terminate an operation unless it has ended, and remove it.")
+        static let info = CommandInfo(
+            name: "delete", summary: "Terminate an operation unless it has ended, and remove it.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.DeleteNexusOperationExecutionRequest(

@@ -1,19 +1,19 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralMessages
 
 package struct StatusCommand: ClientCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "status",
-        abstract: "Show the health of the cluster, and which workflows are stuck or have failed.",
-        discussion: """
+    package static let info = CommandInfo(
+        name: "status",
+        summary: "Show the health of the cluster, and which workflows are stuck or have failed.",
+        details: """
             It covers all namespaces that you may read, unless --namespace names one. The exit code is 0 when all is well, \
             1 when it reports a problem or a node needs attention, and 4 when the cluster does not work.
             """)
 
-    @OptionGroup package var options: ClientOptions
-    @Option(name: .shortAndLong, help: "Only this namespace.") var namespace: String = ""
+    @Include package var options: ClientOptions
+    @Option("--namespace -n", help: "Only this namespace.") var namespace: String = ""
 
     package init() {}
 

@@ -1,20 +1,18 @@
-import ArgumentParser
 import Glibc
 import RaftoralAccess
+import RaftoralArguments
 import RaftoralBase
 import RaftoralTransport
 
 /// `raftoral token …`
-package struct TokenCommand: ParsableCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "token", abstract: "Create access tokens.", subcommands: [Create.self])
+package struct TokenCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "token", summary: "Create access tokens.", subcommands: [Create.self])
 
-    package init() {}
-
-    struct Create: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "create", abstract: "Print a new token, and its line for the access file.",
-            discussion: "It calls no node. The token works once the line is in the --access-file of the nodes.")
+    struct Create: ProgramCommand {
+        static let info = CommandInfo(
+            name: "create", summary: "Print a new token, and its line for the access file.",
+            details: "It calls no node. The token works once the line is in the --access-file of the nodes.")
 
         @Argument(help: "Who gets the token. The logs of nodes name the caller by it.") var name = "caller"
         @Option(help: "reader, operator, worker, backup or admin; ROLE:NAMESPACE for one namespace. May be repeated.")
@@ -25,21 +23,21 @@ package struct TokenCommand: ParsableCommand {
         var expiresIn: TimeSpan?
         @Option(
             help: "A new file for the token, which only you can read. Then only the line is printed.",
-            completion: .file())
+            completion: .file)
         var save: String?
-        @Option(name: .shortAndLong, help: "The output format.") var output = OutputFormat.table
+        @Option("--output -o", help: "The output format.") var output = OutputFormat.table
 
         func validate() throws {
             for word in [name] + role
             where word.isEmpty || word != word.escapingControls()
                 || word.contains(where: { $0.isWhitespace || $0 == "#" })
             {
-                throw ValidationError("A name or role is one word without #, not '\(word.escapingControls())'.")
+                throw UsageError("A name or role is one word without #, not '\(word.escapingControls())'.")
             }
             do throws(AccessPolicy.Malformed) {
                 _ = try AccessPolicy(parsing: line(for: ""))
             } catch {
-                throw ValidationError("--role: \(error.reason).")
+                throw UsageError("--role: \(error.reason).")
             }
         }
 

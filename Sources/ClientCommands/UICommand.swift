@@ -1,15 +1,15 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralMessages
 
 package struct UICommand: ClientCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "ui", abstract: "Print the address of the web UI.",
-        discussion: """
+    package static let info = CommandInfo(
+        name: "ui", summary: "Print the address of the web UI.",
+        details: """
             With a token, the address contains it: whoever gets the address has your roles. Of several nodes it names the \
             first that answers.
             """)
-    @OptionGroup package var options: ClientOptions
+    @Include package var options: ClientOptions
 
     package init() {}
 

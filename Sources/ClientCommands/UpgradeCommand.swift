@@ -1,18 +1,18 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralMessages
 
 extension ClusterCommands {
     struct Upgrade: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "upgrade",
-            abstract: "Convert the Swift workflows of an earlier version into the present format.",
-            discussion: """
+        static let info = CommandInfo(
+            name: "upgrade",
+            summary: "Convert the Swift workflows of an earlier version into the present format.",
+            details: """
                 Until then they run as before, and clients of Temporal's API cannot start Swift workflows. The command first \
                 makes a backup, through the first node of --address that can make it: the only way back is to restore it. \
                 Running workflows continue. Repeat the command if it was interrupted.
                 """)
-        @OptionGroup var options: ClientOptions
-        @Option(help: "The file for the backup.", completion: .file()) var backup: String
+        @Include var options: ClientOptions
+        @Option(help: "The file for the backup.", completion: .file) var backup: String
         @Flag(help: "Replace the file if it exists.") var force = false
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {

@@ -1,19 +1,17 @@
-import ArgumentParser
 import FoundationEssentials
+import RaftoralArguments
 import RaftoralMessages
 
-package struct VariableCommand: ParsableCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "variable", abstract: "Read and write cluster-wide replicated variables.",
+package struct VariableCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "variable", summary: "Read and write cluster-wide replicated variables.",
         subcommands: [Put.self, Get.self, CompareAndSwap.self, Delete.self])
 
-    package init() {}
-
     struct Put: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "put", abstract: "Write a variable.", usage: "raftoral variable put [<options>] <key> <value>")
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var variable: KeyAndValue
+        static let info = CommandInfo(
+            name: "put", summary: "Write a variable.")
+        @Include var options: ClientOptions
+        @Include var variable: KeyAndValue
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let answer = try await client.write(
@@ -23,8 +21,8 @@ package struct VariableCommand: ParsableCommand {
     }
 
     struct Get: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "get", abstract: "Read a variable.")
-        @OptionGroup var options: ClientOptions
+        static let info = CommandInfo(name: "get", summary: "Read a variable.")
+        @Include var options: ClientOptions
         @Argument(help: "The variable's key.") var key: String
         @Flag(help: "Read a node's own state, which may be slightly old, without asking the leader.") var stale =
             false
@@ -40,11 +38,10 @@ package struct VariableCommand: ParsableCommand {
     }
 
     struct CompareAndSwap: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "cas", abstract: "Write a variable if its revision is still the expected one.",
-            usage: "raftoral variable cas [<options>] <key> <value> --revision <revision>")
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var variable: KeyAndValue
+        static let info = CommandInfo(
+            name: "cas", summary: "Write a variable if its revision is still the expected one.")
+        @Include var options: ClientOptions
+        @Include var variable: KeyAndValue
         @Option(help: "The expected revision; 0: only if the variable does not exist.") var revision: UInt64
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -62,8 +59,8 @@ package struct VariableCommand: ParsableCommand {
     }
 
     struct Delete: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "delete", abstract: "Delete a variable.")
-        @OptionGroup var options: ClientOptions
+        static let info = CommandInfo(name: "delete", summary: "Delete a variable.")
+        @Include var options: ClientOptions
         @Argument(help: "The variable's key.") var key: String
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -74,10 +71,8 @@ package struct VariableCommand: ParsableCommand {
 }
 
 /// A key and what it is to hold. The parser would take a value such as -5 for an option that it does not know.
-struct KeyAndValue: ParsableArguments {
-    @Argument(
-        parsing: .allUnrecognized,
-        help: ArgumentHelp("The variable's key, and its new value.", valueName: "key> <value"))
+struct KeyAndValue: ArgumentGroup {
+    @Unrecognized(isRequired: true, help: Help("The variable's key, and its new value.", valueName: "key> <value"))
     var words: [String]
 
     var key: String { texts[0] }
@@ -89,10 +84,10 @@ struct KeyAndValue: ParsableArguments {
 
     func validate() throws {
         if let option = words[..<optionsEnd].first(where: { $0.hasPrefix("-") && !$0.isNegativeNumber }) {
-            throw ValidationError("Unknown option '\(option)'")
+            throw VariableCommand.CompareAndSwap.unknownFlag(option)
         }
-        guard texts.count > 1 else { throw ValidationError("Missing expected argument '<value>'") }
-        if texts.count > 2 { throw ValidationError("Unexpected argument '\(texts[2])'") }
+        guard texts.count > 1 else { throw UsageError("Missing expected argument '<value>'") }
+        if texts.count > 2 { throw UsageError("Unexpected argument '\(texts[2])'") }
     }
 }
 

@@ -1,17 +1,17 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralMessages
 
 extension ClusterCommands {
     struct Verify: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "verify", abstract: "Compare the state of all replicas, and name the runs that differ.",
-            discussion: """
+        static let info = CommandInfo(
+            name: "verify", summary: "Compare the state of all replicas, and name the runs that differ.",
+            details: """
                 The cluster continues to work. The exit code is 1 if replicas differ or shards do not fit, and 4 if \
                 a member could not be compared.
                 """)
-        @OptionGroup var options: ClientOptions
+        @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let members = try await client.call(ClusterStatusRequest()).members

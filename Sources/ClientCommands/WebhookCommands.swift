@@ -1,24 +1,22 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralMessages
 
-package struct WebhookCommand: ParsableCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "webhook", abstract: "Resend webhooks whose delivery has failed permanently.",
+package struct WebhookCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "webhook", summary: "Resend webhooks whose delivery has failed permanently.",
         subcommands: [Resend.self, Dismiss.self])
 
-    package init() {}
-
-    struct Selection: ParsableArguments {
-        @OptionGroup var scope: NamespaceOption
+    struct Selection: ArgumentGroup {
+        @Include var scope: NamespaceOption
         @Argument(help: "The workflow's id.") var id: String?
-        @Option(name: .run, help: "The run's id. Default: the newest run.") var run: String?
+        @Option("--run --run-id", help: "The run's id. Default: the newest run.") var run: String?
         @Option(help: "Only those to this server, such as https://shop.example.com.") var origin: String?
         @Flag(help: "All failed webhooks of the namespace that 'raftoral status' reports.") var all = false
 
         func validate() throws {
             let named = [id, run, origin].compactMap { $0 }
             guard all == named.isEmpty, !named.contains("") else {
-                throw ValidationError("Name a workflow, --run or --origin, or else give --all.")
+                throw UsageError("Name a workflow, --run or --origin, or else give --all.")
             }
         }
 
@@ -37,12 +35,12 @@ package struct WebhookCommand: ParsableCommand {
     }
 
     struct Resend: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "resend", abstract: "Resend webhooks whose delivery has failed permanently.",
-            discussion: "Each begins with its first attempt, and is retried as usual.")
+        static let info = CommandInfo(
+            name: "resend", summary: "Resend webhooks whose delivery has failed permanently.",
+            details: "Each begins with its first attempt, and is retried as usual.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var selection: Selection
+        @Include var options: ClientOptions
+        @Include var selection: Selection
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await selection.send(dismisses: false, client)
@@ -50,12 +48,12 @@ package struct WebhookCommand: ParsableCommand {
     }
 
     struct Dismiss: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "dismiss", abstract: "Stop reporting webhooks whose delivery has failed permanently.",
-            discussion: "You can still send them again by the id of their workflow.")
+        static let info = CommandInfo(
+            name: "dismiss", summary: "Stop reporting webhooks whose delivery has failed permanently.",
+            details: "You can still send them again by the id of their workflow.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var selection: Selection
+        @Include var options: ClientOptions
+        @Include var selection: Selection
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await selection.send(dismisses: true, client)

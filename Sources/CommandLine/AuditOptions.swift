@@ -1,11 +1,11 @@
-import ArgumentParser
+import RaftoralArguments
 
 /// Where a node records who has changed what.
-struct AuditOptions: ParsableArguments {
+struct AuditOptions: ArgumentGroup {
     @Option(
-        help: ArgumentHelp(
+        help: Help(
             "Append a line of JSON for each change, backup and refusal to this file; - is standard output.",
-            valueName: "file"), completion: .file())
+            valueName: "file"), completion: .file)
     var auditLog: String?
 
     var flags: [String] { auditLog.map { ["--audit-log=\($0)"] } ?? [] }

@@ -1,45 +1,45 @@
-import ArgumentParser
 import FoundationEssentials
-import Logging
 import Raftoral
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
+import RaftoralTelemetry
 
-struct DevCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "dev", abstract: "Run a node for development, for workers and clients of Temporal's SDKs.")
+struct DevCommand: ProgramCommand {
+    static let info = CommandInfo(
+        name: "dev", summary: "Run a node for development, for workers and clients of Temporal's SDKs.")
 
-    @OptionGroup var options: DevOptions
+    @Include var options: DevOptions
 
     func run() throws { try options.run() }
 }
 
 /// Test environments of Temporal's SDKs start their server by this name.
-struct ServerCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "server", abstract: "'server start-dev' is another name for 'dev'.", subcommands: [StartDev.self])
+struct ServerCommand: NamedCommand {
+    static let info = CommandInfo(
+        name: "server", summary: "'server start-dev' is another name for 'dev'.", subcommands: [StartDev.self])
 
-    struct StartDev: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "start-dev", abstract: "The same as 'raftoral dev'.")
+    struct StartDev: ProgramCommand {
+        static let info = CommandInfo(
+            name: "start-dev", summary: "The same as 'raftoral dev'.")
 
-        @OptionGroup var options: DevOptions
+        @Include var options: DevOptions
 
         func run() throws { try options.run() }
     }
 }
 
 /// Raftoral's own flags, and those of `temporal server start-dev`.
-struct DevOptions: ParsableArguments {
+struct DevOptions: ArgumentGroup {
     @Option(
-        name: .shortAndLong, help: "Where to listen: HOST:PORT. Default: 127.0.0.1:7233.", transform: HostPort.argument)
+        "--address -a", help: "Where to listen: HOST:PORT. Default: 127.0.0.1:7233.", transform: HostPort.argument)
     var address: HostPort?
 
     @Option(help: "Only the host of --address.")
     var ip: String?
 
-    @Option(name: .shortAndLong, help: "Only the port of --address; 0 takes a free one.")
+    @Option("--port -p", help: "Only the port of --address; 0 takes a free one.")
     var port: UInt16?
 
     @Option(help: "The number of nodes, up to 5. Several are processes at consecutive ports, which you may kill.")
@@ -49,11 +49,11 @@ struct DevOptions: ParsableArguments {
     var dataDir: String?
 
     @Option(
-        name: [.customShort("f"), .long],
+        "-f --db-filename",
         help: "As --data-dir. If it names a file, the folder is FILE.raftoral beside it.")
     var dbFilename: String?
 
-    @Option(name: .shortAndLong, help: "A namespace to register besides 'default'. May be repeated.")
+    @Option("--namespace -n", help: "A namespace to register besides 'default'. May be repeated.")
     var namespace: [String] = []
 
     @Option(help: "A search attribute to register in every namespace: NAME=TYPE. May be repeated.")
@@ -65,14 +65,14 @@ struct DevOptions: ParsableArguments {
     @Option(help: "As --admin-address, on the host of --address.")
     var metricsPort: UInt16?
 
-    @OptionGroup var resources: ResourceOptions
+    @Include var resources: ResourceOptions
 
-    @OptionGroup var http: HTTPOptions
+    @Include var http: HTTPOptions
 
-    @OptionGroup var audit: AuditOptions
+    @Include var audit: AuditOptions
 
-    @OptionGroup(title: "Calls to URLs") var outside: OutsideOptions
-    @OptionGroup var workers: WorkerOptions
+    @Include(title: "Calls to URLs") var outside: OutsideOptions
+    @Include var workers: WorkerOptions
 
     @Flag(help: "Do not serve the web UI. The HTTP API stays available.")
     var headless = false
@@ -83,8 +83,8 @@ struct DevOptions: ParsableArguments {
     @Option(help: "text, pretty (the same) or json. Logs go to standard error.")
     var logFormat = "text"
 
-    @Argument(parsing: .allUnrecognized, help: .private)
-    var others: [String] = []
+    @Unrecognized(help: .hidden)
+    var others: [String]
 
     func validate() throws { _ = try (settings(), IneffectiveFlags.notes(for: others), addresses()) }
 
@@ -101,29 +101,29 @@ struct DevOptions: ParsableArguments {
     }
 
     private func addresses() throws -> [HostPort] {
-        guard (1...5).contains(nodes) else { throw ValidationError("--nodes is from 1 to 5.") }
+        guard (1...5).contains(nodes) else { throw UsageError("--nodes is from 1 to 5.") }
         let first = try listenAddress()
         guard nodes > 1 else { return [first] }
         guard namespace.isEmpty, searchAttribute.isEmpty, adminAddress == nil, metricsPort == nil, !headless else {
-            throw ValidationError(
+            throw UsageError(
                 "--namespace, --search-attribute, --admin-address, --metrics-port and --headless are for one node: "
                     + "leave them out, or --nodes.")
         }
         guard audit.auditLog != "-" else {
-            throw ValidationError("With --nodes, give --audit-log a file: all nodes append to it.")
+            throw UsageError("With --nodes, give --audit-log a file: all nodes append to it.")
         }
         guard (1...65_536 - nodes).contains(Int(first.port)) else {
-            throw ValidationError("With --nodes \(nodes), the port is from 1 to \(65_536 - nodes).")
+            throw UsageError("With --nodes \(nodes), the port is from 1 to \(65_536 - nodes).")
         }
         return (0..<UInt16(nodes)).map { HostPort(host: first.host, port: first.port + $0) }
     }
 
     private func settings() throws -> ServerSettings {
-        if address != nil, ip != nil || port != nil { throw ValidationError("Give --address, or --ip and --port.") }
-        if dataDir != nil, dbFilename != nil { throw ValidationError("Give --data-dir or --db-filename.") }
-        if adminAddress != nil, metricsPort != nil { throw ValidationError("Give --admin-address or --metrics-port.") }
+        if address != nil, ip != nil || port != nil { throw UsageError("Give --address, or --ip and --port.") }
+        if dataDir != nil, dbFilename != nil { throw UsageError("Give --data-dir or --db-filename.") }
+        if adminAddress != nil, metricsPort != nil { throw UsageError("Give --admin-address or --metrics-port.") }
         guard let format = LogFormat(argument: logFormat.lowercased() == "pretty" ? "text" : logFormat) else {
-            throw ValidationError("--log-format is text, pretty or json, not '\(logFormat)'.")
+            throw UsageError("--log-format is text, pretty or json, not '\(logFormat)'.")
         }
         let address = try listenAddress()
         let folder = folder
@@ -163,9 +163,9 @@ struct DevOptions: ParsableArguments {
         return exists && !isDirectory ? file + ".raftoral" : file
     }
 
-    static func level(named name: String) throws -> Logger.Level {
-        guard let level = try? Logger.Level.argument(name) else {
-            throw ValidationError(
+    static func level(named name: String) throws -> RaftoralLogger.Level {
+        guard let level = try? RaftoralLogger.Level.argument(name) else {
+            throw UsageError(
                 "--log-level is trace, debug, info, notice, warn, error, critical or never, not '\(name)'.")
         }
         return level
@@ -177,7 +177,7 @@ struct DevOptions: ParsableArguments {
             let parts = text.split(separator: "=", maxSplits: 1).map(String.init)
             guard parts.count == 2, settings.addSearchAttribute(parts[0], type: parts[1]) else {
                 let types = DevelopmentSettings.typeNames.joined(separator: ", ")
-                throw ValidationError("--search-attribute is NAME=TYPE, not '\(text)'. The types are \(types).")
+                throw UsageError("--search-attribute is NAME=TYPE, not '\(text)'. The types are \(types).")
             }
         }
         return settings

@@ -1,11 +1,11 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
 
 /// What a node serves on its port besides gRPC.
-struct HTTPOptions: ParsableArguments {
-    @Flag(name: .customLong("no-http"), help: "Serve neither the HTTP API nor the web UI: only gRPC.")
+struct HTTPOptions: ArgumentGroup {
+    @Flag("--no-http", help: "Serve neither the HTTP API nor the web UI: only gRPC.")
     var noHTTP = false
 
     @Option(
@@ -23,7 +23,7 @@ struct HTTPOptions: ParsableArguments {
     var publicAddress: HostPort?
 
     @Option(
-        help: ArgumentHelp(
+        help: Help(
             """
             A codec server that the web UI calls to decode payloads and to encode inputs: URL for all namespaces, or \
             NAMESPACE=URL for one. May be repeated.
@@ -47,10 +47,12 @@ struct HTTPOptions: ParsableArguments {
         return nil
     }
 
-    func validate() throws {
+    func brokenRules() -> [String] {
+        var broken: [String] = []
         for name in httpHost where name.contains("*") || (HostPort(name) ?? HostPort(name + ":0")) == nil {
-            try FlagRules.refuse("--http-host is HOST or HOST:PORT, without a scheme, path or *, not '\(name)'.")
+            broken.append("--http-host is HOST or HOST:PORT, without a scheme, path or *, not '\(name)'.")
         }
+        return broken
     }
 
     var flags: [String] {

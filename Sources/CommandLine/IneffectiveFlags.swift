@@ -1,4 +1,4 @@
-import ArgumentParser
+import RaftoralArguments
 
 /// Flags of `temporal server start-dev` that `raftoral dev` accepts, so that scripts and test environments work unchanged.
 enum IneffectiveFlags {
@@ -21,19 +21,17 @@ enum IneffectiveFlags {
     ]
 
     /// One line for each flag. Throws for an argument that is no such flag.
-    static func notes(for arguments: [String]) throws(ValidationError) -> [String] {
+    static func notes(for arguments: [String]) throws(UsageError) -> [String] {
         var rest = arguments[...]
         var notes: [String] = []
         while var text = rest.popFirst() {
             let name = String(text.prefix { $0 != "=" })
             guard let group = groups.first(where: { ($0.withValue + $0.withoutValue).contains(name) }) else {
-                throw ValidationError(
-                    name.hasPrefix("-")
-                        ? "Unknown option '\(name)'" : "Unexpected argument '\(text)'. A folder is named by --data-dir."
-                )
+                if name.hasPrefix("-") { throw DevCommand.unknownFlag(name) }
+                throw UsageError("Unexpected argument '\(text)'. A folder is named by --data-dir.")
             }
             if name == text, group.withValue.contains(name) {
-                guard let value = rest.popFirst() else { throw ValidationError("Missing value for '\(name)'") }
+                guard let value = rest.popFirst() else { throw UsageError("Missing value for '\(name)'") }
                 text += " \(value)"
             }
             notes.append("\(text) has no effect: \(group.reason)")

@@ -1,5 +1,5 @@
-import ArgumentParser
 import Raftoral
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
@@ -7,12 +7,12 @@ import RaftoralReactor
 import RaftoralStorage
 
 /// Looks into the log of a node that is stopped. Changes nothing.
-struct LogCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "log", abstract: "Check and print the log of a stopped node.",
+struct LogCommand: NamedCommand {
+    static let info = CommandInfo(
+        name: "log", summary: "Check and print the log of a stopped node.",
         subcommands: [Verify.self, Dump.self])
 
-    struct Target: ParsableArguments {
+    struct Target: ArgumentGroup {
         @Argument(help: "The data directory of a node, or the directory of a log.")
         var directory: String
 
@@ -28,12 +28,12 @@ struct LogCommand: ParsableCommand {
         }
     }
 
-    struct Verify: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "verify",
-            abstract:
+    struct Verify: ProgramCommand {
+        static let info = CommandInfo(
+            name: "verify",
+            summary:
                 "Check the log and every page of the state stores. If one is damaged, exit with 1 and name the file.")
-        @OptionGroup var target: Target
+        @Include var target: Target
 
         func run() throws {
             var problem: NodeError?
@@ -68,10 +68,10 @@ struct LogCommand: ParsableCommand {
         }
     }
 
-    struct Dump: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "dump", abstract: "Print every record: segment, offset, group, kind, index, term, bytes.")
-        @OptionGroup var target: Target
+    struct Dump: ProgramCommand {
+        static let info = CommandInfo(
+            name: "dump", summary: "Print every record: segment, offset, group, kind, index, term, bytes.")
+        @Include var target: Target
 
         func run() throws {
             try target.inspect { log, disk throws(StorageError) in

@@ -1,15 +1,15 @@
-import ArgumentParser
 import FoundationEssentials
-import Logging
 import Raftoral
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
+import RaftoralTelemetry
 
 /// The flags of a node that do not say how it finds its cluster. A standby takes them, too.
-struct NodeOptions: ParsableArguments {
+struct NodeOptions: ArgumentGroup {
     @Option(
-        name: [.short, .long, .customLong("listen")], help: "Where to listen: HOST:PORT.", transform: HostPort.argument)
+        "-a --address --listen", help: "Where to listen: HOST:PORT.", transform: HostPort.argument)
     var address: HostPort
 
     @Option(
@@ -37,39 +37,41 @@ struct NodeOptions: ParsableArguments {
         transform: HostPort.argument)
     var adminAddress: HostPort?
 
-    @OptionGroup var resources: ResourceOptions
+    @Include var resources: ResourceOptions
 
-    @OptionGroup var http: HTTPOptions
+    @Include var http: HTTPOptions
 
-    @OptionGroup var audit: AuditOptions
+    @Include var audit: AuditOptions
 
-    @OptionGroup(title: "Calls to URLs") var outside: OutsideOptions
-    @OptionGroup var workers: WorkerOptions
+    @Include(title: "Calls to URLs") var outside: OutsideOptions
+    @Include var workers: WorkerOptions
 
     @Option(
-        help: ArgumentHelp(
+        help: Help(
             "Let namespaces export ended runs to s3://BUCKET/PREFIX or to a folder that all nodes share. May be repeated.",
             valueName: "location"))
     var coldStorage: [String] = []
 
-    @OptionGroup(title: "Archive") var archiving: ArchiveOptions
+    @Include(title: "Archive") var archiving: ArchiveOptions
 
-    @OptionGroup(title: "TLS and access") var security: SecurityOptions
+    @Include(title: "TLS and access") var security: SecurityOptions
 
     @Option(
-        help: "trace, debug, info, notice, warning, error or critical.", completion: .list(Logger.Level.names),
-        transform: Logger.Level.argument)
-    var logLevel: Logger.Level = .info
+        help: "trace, debug, info, notice, warning, error or critical.", completion: .list(RaftoralLogger.Level.names),
+        transform: RaftoralLogger.Level.argument)
+    var logLevel: RaftoralLogger.Level = .info
 
     @Option(help: "The format of the log, which goes to standard error.")
     var logFormat: LogFormat = .text
 
-    func validate() throws {
-        if let mistake = http.codecMistake { try FlagRules.refuse(mistake) }
-        if let zone, let problem = NodeConfiguration.problem(withZone: zone) { try FlagRules.refuse(problem) }
+    func brokenRules() -> [String] {
+        var broken: [String] = []
+        if let mistake = http.codecMistake { broken.append(mistake) }
+        if let zone, let problem = NodeConfiguration.problem(withZone: zone) { broken.append(problem) }
         if clientAddress == address, address.port != 0 {
-            try FlagRules.refuse("--client-address is a second port: give it another one than --address.")
+            broken.append("--client-address is a second port: give it another one than --address.")
         }
+        return broken
     }
 
     var settings: ServerSettings {
@@ -100,7 +102,7 @@ struct NodeOptions: ParsableArguments {
     }
 }
 
-extension Logger.Level {
+extension RaftoralLogger.Level {
     /// It also takes the names that Temporal's server has.
     static func argument(_ text: String) throws -> Self {
         let synonyms = ["warn": "warning", "fatal": "critical", "never": "critical"]

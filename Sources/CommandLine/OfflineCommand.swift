@@ -1,5 +1,5 @@
-import ArgumentParser
 import Raftoral
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster

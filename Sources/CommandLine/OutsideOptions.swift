@@ -1,12 +1,12 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralCluster
 
 /// Which URLs a node may call, and where it takes the results.
-struct OutsideOptions: ParsableArguments {
+struct OutsideOptions: ArgumentGroup {
     @Option(
-        name: .customLong("allow-url"),
-        help: ArgumentHelp(
+        "--allow-url",
+        help: Help(
             """
             URLs that Nexus endpoints and callbacks may make this node call, such as https://*.example.com/hooks or \
             http://127.0.0.1:*. May be repeated. Default: none.
@@ -14,25 +14,27 @@ struct OutsideOptions: ParsableArguments {
     var allowedURLs: [String] = []
 
     @Option(
-        name: .customLong("url-ca"),
-        help: ArgumentHelp(
+        "--url-ca",
+        help: Help(
             "The authorities (PEM) for the certificates of these URLs. Default: those of the system.", valueName: "file"
-        ), completion: .file())
+        ), completion: .file)
     var caFile: String?
 
     @Option(
-        name: .customLong("advertise-url"),
-        help: ArgumentHelp(
+        "--advertise-url",
+        help: Help(
             """
             The URL at which external Nexus handlers reach the cluster with their results, such as that of a load \
             balancer. Default: the node's own address.
             """, valueName: "url"))
     var advertisedURL: String?
 
-    func validate() throws {
+    func brokenRules() -> [String] {
+        var broken: [String] = []
         var configuration = NodeConfiguration(address: HostPort(host: "", port: 0), dataDirectory: "")
         apply(to: &configuration)
-        do { try configuration.checkURLs() } catch { try FlagRules.refuse(error.description) }
+        do { try configuration.checkURLs() } catch { broken.append(error.description) }
+        return broken
     }
 
     var flags: [String] {

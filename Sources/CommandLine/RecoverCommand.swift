@@ -1,5 +1,5 @@
-import ArgumentParser
 import Raftoral
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
@@ -9,11 +9,11 @@ import Synchronization
 
 extension ClusterCommand {
     /// Works on the files of a stopped node.
-    struct Recover: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "recover",
-            abstract: "Make a new cluster of one node from a stopped survivor, when a majority is lost permanently.",
-            discussion: """
+    struct Recover: ProgramCommand {
+        static let info = CommandInfo(
+            name: "recover",
+            summary: "Make a new cluster of one node from a stopped survivor, when a majority is lost permanently.",
+            details: """
                 Prints what the survivor has and what may be lost, and asks before it makes the cluster. The new cluster has \
                 an id of its own, and its node a new one, so that nodes of the old cluster cannot join it. Keep a copy of \
                 the directory until the new cluster works. Then start the node as usual, and let others join with --peers \
@@ -21,15 +21,15 @@ extension ClusterCommand {
                 cluster that runs.
                 """)
 
-        @Option(name: .customLong("data-dir"), help: "The survivor's data directory.", completion: .directory)
+        @Option("--data-dir", help: "The survivor's data directory.", completion: .directory)
         var dataDirectory: String
         @Option(help: "HOST:PORT at which other nodes will reach this one.", transform: HostPort.argument)
         var address: HostPort
         @Option(
-            help: ArgumentHelp(
+            help: Help(
                 "With --join: begin this group again without data, in an empty directory.", valueName: "id"))
         var emptyGroup: UInt64?
-        @OptionGroup var options: RefoundingOptions
+        @Include var options: RefoundingOptions
 
         func run() throws {
             try OfflineCommand.run { loop throws(NodeError) in

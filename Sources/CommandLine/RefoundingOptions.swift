@@ -1,8 +1,7 @@
-import ArgumentParser
 import Glibc
-import Logging
 import Raftoral
 import RaftoralAccess
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
@@ -13,15 +12,15 @@ import RaftoralStorage
 import RaftoralTelemetry
 
 /// What `restore` and `cluster recover` share.
-struct RefoundingOptions: ParsableArguments {
+struct RefoundingOptions: ArgumentGroup {
     // It is not --peers, which these commands would take from the settings of the node.
     @Option(
-        help: ArgumentHelp(
+        help: Help(
             "Nodes of a running cluster that has lost this workflow group, or awaits it. Default: make a new cluster.",
             valueName: "addresses"), transform: PeerList.argument)
     var join: PeerList?
-    @Flag(name: .shortAndLong, help: "Do not ask for confirmation.") var yes = false
-    @OptionGroup(title: "TLS of the node, for --join") var security: PeerSecurityOptions
+    @Flag("--yes -y", help: "Do not ask for confirmation.") var yes = false
+    @Include(title: "TLS of the node, for --join") var security: PeerSecurityOptions
 
     func confirms(_ purpose: String) -> Bool { yes || isatty(STDIN_FILENO) != 0 && Console.asks(purpose) }
 
@@ -33,7 +32,7 @@ struct RefoundingOptions: ParsableArguments {
         do throws(SecurityFailure) {
             secured = try Security(
                 security.files, environment: plain, files: plain.disk, limits: Limits(), metrics: MetricsRegistry(),
-                logger: Logger(label: "raftoral"))
+                log: .standardError())
         } catch {
             throw .cannotSecure("\(error)")
         }

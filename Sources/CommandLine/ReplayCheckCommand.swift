@@ -1,21 +1,21 @@
-import ArgumentParser
 import Raftoral
+import RaftoralArguments
 import RaftoralClientCommands
 import RaftoralMessages
 import RaftoralRuntime
 
 extension WorkflowCommand {
     struct ReplayCheck: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "replay-check",
-            abstract: "Check whether running workflows can continue with this program.",
-            discussion: """
+        static let info = CommandInfo(
+            name: "replay-check",
+            summary: "Check whether running workflows can continue with this program.",
+            details: """
                 Replays what each running workflow has recorded with the workflows of this program, and lists those that would \
                 stop. Nothing is executed. Run it before a new version is deployed.
                 """)
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
         @Option(help: "Only this type.") var type: String?
         @Option(help: "The maximum number of workflows to check, newest first.") var limit: Int = 10_000
 

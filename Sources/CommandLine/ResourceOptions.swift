@@ -1,9 +1,9 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 
 /// What `serve` and `dev` may use of memory, disk and processor.
-struct ResourceOptions: ParsableArguments {
+struct ResourceOptions: ArgumentGroup {
     @Option(
         help: .size("The node's memory limit, such as 512MiB or 2GiB. Runs that do not fit stay on disk."),
         transform: MemorySize.argument)
@@ -16,7 +16,7 @@ struct ResourceOptions: ParsableArguments {
     @Flag(help: "Never busy-wait for work. This saves CPU time and adds latency. It is automatic under a CPU quota.")
     var noBusyWait = false
 
-    @Option(help: ConfigOption.help, completion: .file()) var config: String?
+    @Option(help: ConfigOption.help, completion: .file) var config: String?
 
     /// The same as flags, for a node in another process.
     var flags: [String] {
@@ -39,9 +39,9 @@ struct MemorySize: CustomStringConvertible {
 
     static func argument(_ text: String) throws -> MemorySize {
         guard let value = ByteSize.parse(text)
-        else { throw ValidationError("write a number and a unit, such as 512MiB or 2GiB") }
+        else { throw UsageError("write a number and a unit, such as 512MiB or 2GiB") }
         guard (Double(Limits.memoryByteCountMin)...Double(byteCountMax)).contains(value) else {
-            throw ValidationError(
+            throw UsageError(
                 "the memory is from \(Self(byteCount: Limits.memoryByteCountMin)) to \(Self(byteCount: byteCountMax))")
         }
         return MemorySize(byteCount: Int(value))

@@ -1,28 +1,27 @@
-import ArgumentParser
 import Raftoral
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
 import RaftoralReactor
 
-struct RestoreCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "restore", abstract: "Make a new cluster's first data directory from a backup.",
-        discussion: """
+struct RestoreCommand: ProgramCommand {
+    static let info = CommandInfo(
+        name: "restore", summary: "Make a new cluster's first data directory from a backup.",
+        details: """
             Then start that node as usual, without --bootstrap and --peers, and let any number of others join it. Running \
             workflows continue. The new cluster has an id of its own, and does not know the nodes of the old one. Each further \
             workflow group follows with --group and --join. These flags also bring back a group that a running cluster has lost.
             """)
     @Option(help: "The file or folder that 'raftoral backup' has written.") var from: String
     @Option(
-        name: .customLong("data-dir"), help: "An empty directory, or one that does not exist.", completion: .directory)
+        "--data-dir", help: "An empty directory, or one that does not exist.", completion: .directory)
     var dataDirectory: String
     @Option(help: "HOST:PORT at which other nodes will reach this one.", transform: HostPort.argument)
     var address: HostPort
     @Flag(help: "Pause all schedules, so that they start nothing until you unpause them.") var pauseSchedules = false
-    @Option(help: ArgumentHelp("The workflow group to take from a folder. Default: 1.", valueName: "id")) var group:
-        UInt64?
-    @OptionGroup var options: RefoundingOptions
+    @Option(help: Help("The workflow group to take from a folder. Default: 1.", valueName: "id")) var group: UInt64?
+    @Include var options: RefoundingOptions
 
     func run() throws {
         try OfflineCommand.run { loop throws(NodeError) in

@@ -1,13 +1,13 @@
-import ArgumentParser
 import Raftoral
 import RaftoralAccess
+import RaftoralArguments
 import RaftoralClientCommands
 
 /// How a node proves who it is, and which callers it accepts.
-struct SecurityOptions: ParsableArguments {
-    @OptionGroup var peers: PeerSecurityOptions
+struct SecurityOptions: ArgumentGroup {
+    @Include var peers: PeerSecurityOptions
 
-    @Option(help: "File with the roles of callers. Default: everybody may do everything.", completion: .file())
+    @Option(help: "File with the roles of callers. Default: everybody may do everything.", completion: .file)
     var accessFile: String?
 
     @Option(help: "URL of an OpenID provider, exactly as in its tokens. The node accepts its JWTs.")
@@ -17,11 +17,11 @@ struct SecurityOptions: ParsableArguments {
     var oidcAudience: [String] = []
 
     @Option(
-        help: "File with the public keys of JWTs, as a JWK set. Default: those of --oidc-issuer.", completion: .file())
+        help: "File with the public keys of JWTs, as a JWK set. Default: those of --oidc-issuer.", completion: .file)
     var jwksFile: String?
 
     @Option(
-        help: "PEM file of the CAs of the provider's certificate. Default: those of the system.", completion: .file())
+        help: "PEM file of the CAs of the provider's certificate. Default: those of the system.", completion: .file)
     var oidcCA: String?
 
     @Option(help: "The claim with permissions such as shop:write.")
@@ -33,7 +33,7 @@ struct SecurityOptions: ParsableArguments {
     @Option(help: "The provider's client as which the web UI and 'raftoral login' sign people in.")
     var oidcClientID: String?
 
-    @Option(help: "File with the secret of --oidc-client-id, if it has one.", completion: .file())
+    @Option(help: "File with the secret of --oidc-client-id, if it has one.", completion: .file)
     var oidcClientSecretFile: String?
 
     @Option(help: "A scope that a sign-in asks for. May be repeated.")
@@ -56,10 +56,10 @@ struct SecurityOptions: ParsableArguments {
 }
 
 /// What a node needs to call other nodes.
-struct PeerSecurityOptions: ParsableArguments {
-    @Option(help: ArgumentHelp(TLSHelp.certificate), completion: .file()) var tlsCert: String?
-    @Option(help: ArgumentHelp(TLSHelp.key), completion: .file()) var tlsKey: String?
-    @Option(help: ArgumentHelp(TLSHelp.trusted), completion: .file()) var tlsCA: String?
+struct PeerSecurityOptions: ArgumentGroup {
+    @Option(help: Help(TLSHelp.certificate), completion: .file) var tlsCert: String?
+    @Option(help: Help(TLSHelp.key), completion: .file) var tlsKey: String?
+    @Option(help: Help(TLSHelp.trusted), completion: .file) var tlsCA: String?
 
     @Option(
         help: "Whether clients need certificates of --tls-ca: none, optional or required.",
@@ -68,19 +68,19 @@ struct PeerSecurityOptions: ParsableArguments {
 
     @Option(
         help: "PEM file of the certificate for connections between nodes. All nodes need one of --peer-tls-ca.",
-        completion: .file())
+        completion: .file)
     var peerTLSCert: String?
 
-    @Option(help: "PEM file of the key of --peer-tls-cert.", completion: .file())
+    @Option(help: "PEM file of the key of --peer-tls-cert.", completion: .file)
     var peerTLSKey: String?
 
     @Option(
-        name: .customLong("peer-tls-ca"),
+        "--peer-tls-ca",
         help: "PEM file of the CA of nodes. Whoever has a certificate of this CA is accepted as a node.",
-        completion: .file())
+        completion: .file)
     var peerTLSCA: String?
 
-    @Option(help: "File with a secret that all nodes share, as an alternative to --peer-tls-cert.", completion: .file())
+    @Option(help: "File with a secret that all nodes share, as an alternative to --peer-tls-cert.", completion: .file)
     var clusterTokenFile: String?
 
     var files: SecurityFiles {

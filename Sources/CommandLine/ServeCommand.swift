@@ -1,18 +1,18 @@
-import ArgumentParser
 import Raftoral
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
 
 struct ServeCommand: NodeCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "serve", abstract: "Run a node (this is what raftoral does without a subcommand).")
+    static let info = CommandInfo(
+        name: "serve", summary: "Run a node (this is what raftoral does without a subcommand).")
 
-    @Flag(name: .shortAndLong, help: "Start a new cluster with this node as its first.")
+    @Flag("--bootstrap -b", help: "Start a new cluster with this node as its first.")
     var bootstrap = false
 
     @Option(
-        help: ArgumentHelp(
+        help: Help(
             """
             The number of first members, which --peers names. Give every node the same flags: an empty node joins their \
             cluster, or founds it with them if all are empty.
@@ -29,11 +29,11 @@ struct ServeCommand: NodeCommand {
     var group: UInt64?
 
     @Option(
-        name: .shortAndLong, help: "Addresses of nodes of the cluster to join, separated by commas.",
+        "--peers -p", help: "Addresses of nodes of the cluster to join, separated by commas.",
         transform: PeerList.argument)
     var peers: PeerList = PeerList(addresses: [])
 
-    @Option(name: .shortAndLong, help: "The node's id. Default: assigned by the cluster.")
+    @Option("--node-id -n", help: "The node's id. Default: assigned by the cluster.")
     var nodeID: UInt64?
 
     @Flag(help: "Keep everything in memory: nothing survives the end of the process.")
@@ -53,9 +53,9 @@ struct ServeCommand: NodeCommand {
     var repairFromPeers = false
 
     /// `raftoral dev --nodes` gives this flag to its nodes.
-    @Flag(help: .private) var partOfDev = false
+    @Flag(help: .hidden) var partOfDev = false
 
-    @OptionGroup var node: NodeOptions
+    @Include var node: NodeOptions
 
     private func setMembership(in configuration: inout NodeConfiguration) {
         configuration.bootstrap = bootstrap
@@ -67,21 +67,23 @@ struct ServeCommand: NodeCommand {
         configuration.nodeID = nodeID.map { NodeID($0) }
     }
 
-    func validate() throws {
+    func brokenRules() -> [String] {
+        var broken: [String] = []
         var membership = NodeConfiguration(address: HostPort(host: "", port: 0), dataDirectory: "")
         setMembership(in: &membership)
-        if let problem = membership.membershipProblem { try FlagRules.refuse(problem) }
+        if let problem = membership.membershipProblem { broken.append(problem) }
         if bootstrap, !peers.addresses.isEmpty {
-            try FlagRules.refuse("--bootstrap starts a new cluster and --peers joins one: give one of them.")
+            broken.append("--bootstrap starts a new cluster and --peers joins one: give one of them.")
         }
-        if nodeID == 0 { try FlagRules.refuse("--node-id is from 1.") }
+        if nodeID == 0 { broken.append("--node-id is from 1.") }
         if !(1...86_400).contains(discoveryTimeout) {
-            try FlagRules.refuse("--discovery-timeout is from 1 to 86400 seconds.")
+            broken.append("--discovery-timeout is from 1 to 86400 seconds.")
         }
         if repairFromPeers, peers.addresses.isEmpty {
-            try FlagRules.refuse("--repair-from-peers fetches the data from --peers: name some.")
+            broken.append("--repair-from-peers fetches the data from --peers: name some.")
         }
-        if inMemory, node.dataDir != nil { try FlagRules.refuse("--in-memory keeps no data: leave --data-dir out.") }
+        if inMemory, node.dataDir != nil { broken.append("--in-memory keeps no data: leave --data-dir out.") }
+        return broken
     }
 
     var settings: ServerSettings {

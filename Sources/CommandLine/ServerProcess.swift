@@ -1,14 +1,14 @@
-import ArgumentParser
 import FoundationEssentials
 import Glibc
-import Logging
 import Raftoral
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
 import RaftoralReactor
 import RaftoralRuntime
 import RaftoralStorage
+import RaftoralTelemetry
 
 /// How this process runs its node.
 struct ServerSettings {
@@ -16,7 +16,7 @@ struct ServerSettings {
     var isInMemory: Bool
     var adminAddress: HostPort?
     var security = SecurityFiles()
-    var logLevel: Logger.Level
+    var logLevel: RaftoralLogger.Level
     var logFormat: LogFormat
     /// Of a node for development: the lines that it prints once it serves, instead of the report of its start.
     var banner: ((RunningNode) -> [String])?
@@ -35,6 +35,7 @@ private enum ServerExit: Int32 {
 final class ServerProcess {
     private let loop: EventLoop
     private let settings: ServerSettings
+    private let logger: RaftoralLogger
     private let supervisor: Supervisor?
     private let service: ServiceState?
     private var report = StartReport()
@@ -48,6 +49,7 @@ final class ServerProcess {
     private init(_ settings: ServerSettings, on loop: EventLoop) {
         self.settings = settings
         self.loop = loop
+        logger = settings.logFormat.logger(level: settings.logLevel)
         supervisor = Supervisor(environment: ProcessInfo.processInfo.environment, clock: loop.clock)
         service = supervisor.map { ServiceState($0, clock: loop.clock) }
     }
@@ -61,7 +63,6 @@ final class ServerProcess {
             [logFormat = settings.logFormat] count in
             logFormat.line(.warning, "lines were dropped, because nobody read them in time", ["count": "\(count)"])
         }
-        LineLogHandler.install(level: settings.logLevel, format: settings.logFormat)
         let loop = try EventLoop(limits: reactor)
         let code = ServerProcess(settings, on: loop).run()
         loop.close()
@@ -94,7 +95,7 @@ final class ServerProcess {
             let skipsTime = settings.configuration.development?.timeSkipping != nil
             let node = try await RunningNode.start(
                 settings.configuration, on: loop, disk: settings.isInMemory ? MemoryDisk() : FileDisk(),
-                adminAddress: settings.adminAddress, security: settings.security, logger: Logger(label: "raftoral"),
+                adminAddress: settings.adminAddress, security: settings.security, logger: logger,
                 onStop: { process.value.fail($0) },
                 report: { process.value.show($0) },
                 onAdminListening: { Console.out("📊 Admin server listening on http://\($0)") },
@@ -116,7 +117,7 @@ final class ServerProcess {
 
     /// Returns once the data directory is that of a node.
     private func follow(_ options: StandbyOptions) async throws {
-        let (configuration, logger) = (settings.configuration, Logger(label: "raftoral"))
+        let configuration = settings.configuration
         let server = try StandbyServer(
             configuration, clusterID: options.cluster, group: options.group.map { GroupID($0) },
             security: settings.security, on: loop, logger: logger)
@@ -144,14 +145,14 @@ final class ServerProcess {
         guard let banner = settings.banner else {
             let usesTLS = settings.security.tlsCertificate != nil
             if let url = settings.configuration.pageURL(at: node.address, usesTLS: usesTLS) {
-                Logger(label: "raftoral").info("the web UI and the HTTP API are served", metadata: ["url": "\(url)"])
+                logger(.info, "the web UI and the HTTP API are served", ["url": "\(url)"])
             }
             let address = node.clientAddress.map {
                 ["0.0.0.0", "::"].contains($0.host) ? HostPort(host: node.address.host, port: $0.port) : $0
             }
-            return Logger(label: "raftoral").info(
-                "Temporal SDKs can connect",
-                metadata: ["TEMPORAL_ADDRESS": "\(address ?? node.address)", "tls": "\(usesTLS)"])
+            return logger(
+                .info, "Temporal SDKs can connect",
+                ["TEMPORAL_ADDRESS": "\(address ?? node.address)", "tls": "\(usesTLS)"])
         }
         try await node.call { node throws(GRPCStatus) in try await node.beginDevelopment() }
         for line in banner(node) { Console.show(line) }
@@ -200,7 +201,7 @@ final class ServerProcess {
 
     private func reload() {
         if settings.security.isEmpty {
-            Logger(label: "raftoral").notice("SIGHUP: this node has no files of TLS or access to read again")
+            logger(.notice, "SIGHUP: this node has no files of TLS or access to read again")
         } else {
             node?.reloadSecurityFiles()
             standby?.reloadSecurityFiles()

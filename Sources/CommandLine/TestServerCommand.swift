@@ -1,14 +1,14 @@
-import ArgumentParser
 import Raftoral
+import RaftoralArguments
 import RaftoralBase
 import RaftoralCluster
 
 /// The only command whose node can skip time. It has no flag for a data directory, a host or peers, so no real data meets that clock.
-struct TestServerCommand: ParsableCommand {
+struct TestServerCommand: ProgramCommand {
     static let name = "test-server"
-    static let configuration = CommandConfiguration(
-        commandName: name, abstract: "Run an in-memory node that skips time, for tests of workflows.",
-        discussion: """
+    static let info = CommandInfo(
+        name: name, summary: "Run an in-memory node that skips time, for tests of workflows.",
+        details: """
             Temporal's SDKs start it as 'raftoral PORT'. In Python:
               WorkflowEnvironment.start_time_skipping(test_server_existing_path=PROGRAM)
             """)
@@ -27,7 +27,7 @@ struct TestServerCommand: ParsableCommand {
     @Flag(help: "Skip time from the start, without waiting for a test to unlock the clock.")
     var enableTimeSkipping = false
 
-    @Option(name: .shortAndLong, help: "A namespace to register besides 'default'. May be repeated.")
+    @Option("--namespace -n", help: "A namespace to register besides 'default'. May be repeated.")
     var namespace: [String] = []
 
     @Option(help: "A search attribute to register in every namespace: NAME=TYPE. May be repeated.")
@@ -36,8 +36,8 @@ struct TestServerCommand: ParsableCommand {
     @Option(help: "trace, debug, info, notice, warn, error, critical or never.")
     var logLevel = "warn"
 
-    @OptionGroup(title: "Calls to URLs") var outside: OutsideOptions
-    @OptionGroup var workers: WorkerOptions
+    @Include(title: "Calls to URLs") var outside: OutsideOptions
+    @Include var workers: WorkerOptions
 
     func validate() throws { _ = try settings() }
 

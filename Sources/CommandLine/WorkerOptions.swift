@@ -1,8 +1,8 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralCluster
 
 /// What a node asks of Temporal's workers.
-struct WorkerOptions: ParsableArguments {
+struct WorkerOptions: ArgumentGroup {
     @Flag(help: "Do not turn on poller autoscaling in workers that have default settings.")
     var noPollerAutoscaling = false
 

@@ -1,22 +1,16 @@
-import ArgumentParser
 import Foundation
+import RaftoralArguments
 import RaftoralBase
 @_spi(Injected) import RaftoralSimulator
 
 @main
-struct SimulatorCommand: ParsableCommand {
-    static func main() {
-        do throws(ProgramArguments.Malformed) {
-            main(Array(try ProgramArguments.read().dropFirst()))
-        } catch {
-            exit(withError: ValidationError(error.description))
-        }
-    }
+struct SimulatorCommand: ProgramCommand {
+    static func main() { Invocation(Invocation.wordsOfProcess(), root: self).run().exit() }
 
-    static let configuration = CommandConfiguration(
-        commandName: "raftoral-sim",
-        abstract: "Runs whole clusters in virtual time, with faults that follow from a seed.",
-        discussion: "The same seed gives the same events in every process: docs/internals/simulator.md.")
+    static let info = CommandInfo(
+        name: "raftoral-sim",
+        summary: "Runs whole clusters in virtual time, with faults that follow from a seed.",
+        details: "The same seed gives the same events in every process: docs/internals/simulator.md.")
 
     @Option(help: "The first seed. Default: a random one.")
     var seed: UInt64?
@@ -36,7 +30,7 @@ struct SimulatorCommand: ParsableCommand {
     @Flag(help: "No faults.")
     var calm = false
 
-    @Flag(inversion: .prefixedNo, help: "Also run Temporal workers.")
+    @Flag(help: "Also run Temporal workers.")
     var workers = true
 
     @Flag(help: "Run only Temporal workflows.")
@@ -52,16 +46,15 @@ struct SimulatorCommand: ParsableCommand {
     var onlyMoves = false
 
     @Flag(
-        inversion: .prefixedNo,
         help: "Whether the nodes write an archive. (default: in a quarter of the seeds; another quarter has a failover)"
     )
     var archive: Bool?
 
-    @Flag(inversion: .prefixedNo, help: "Whether groups are added and split. (default: in a quarter of the seeds)")
+    @Flag(help: "Whether groups are added and split. (default: in a quarter of the seeds)")
     var groups: Bool?
 
     @Flag(
-        inversion: .prefixedNo, help: "Whether namespaces are spread and halved. (default: in most seeds with groups)")
+        help: "Whether namespaces are spread and halved. (default: in most seeds with groups)")
     var shards: Bool?
 
     @Option(help: "Play only these scenarios, with commas between them.")
@@ -86,7 +79,7 @@ struct SimulatorCommand: ParsableCommand {
     var speed = false
 
     @Flag(
-        name: [.long, .customLong("storm")], help: "Nodes join, leave, move and are replaced all the time.")
+        "--churn --storm", help: "Nodes join, leave, move and are replaced all the time.")
     var churn = false
 
     @Flag(help: "Print a line for each seed, with its trace hash.")
@@ -99,35 +92,35 @@ struct SimulatorCommand: ParsableCommand {
     var minimise = false
 
     @Flag(
-        name: [.long, .customLong("planted")],
+        "--injected-bugs --planted",
         help: "Inject known bugs, one after the other, and print which seed and rule catches each.")
     var injectedBugs = false
 
     @Option(help: "Only the injected bugs whose names contain this.")
     var only = ""
 
-    @Option(help: ArgumentHelp("Inject the bug of this number and run one seed.", visibility: .hidden))
+    @Option(help: Help("Inject the bug of this number and run one seed.", isHidden: true))
     var injected: Int?
 
-    @Flag(help: ArgumentHelp("With --injected: leave the bug out, which has to pass.", visibility: .hidden))
+    @Flag(help: Help("With --injected: leave the bug out, which has to pass.", isHidden: true))
     var control = false
 
-    @Flag(help: ArgumentHelp("Run the seeds in this process; a trap ends all of them.", visibility: .hidden))
+    @Flag(help: Help("Run the seeds in this process; a trap ends all of them.", isHidden: true))
     var inProcess = false
 
     func validate() throws {
         let unknown = faults.split(separator: ",").first { Fault.Kind(rawValue: String($0)) == nil }
-        if let unknown { throw ValidationError("there is no class of faults '\(unknown)'") }
+        if let unknown { throw UsageError("there is no class of faults '\(unknown)'") }
         if churn, groups == true || shards == true {
-            throw ValidationError("--churn has one group: leave out --groups and --shards")
+            throw UsageError("--churn has one group: leave out --groups and --shards")
         }
         if shards == true, groups == false {
-            throw ValidationError("--shards needs several groups: leave out --no-groups")
+            throw UsageError("--shards needs several groups: leave out --no-groups")
         }
         if let name = scenarios.split(separator: ",").first(where: { ScenarioKind(named: $0) == nil }) {
-            throw ValidationError("there is no scenario '\(name)'")
+            throw UsageError("there is no scenario '\(name)'")
         }
-        if count == 0 { throw ValidationError("--count is at least 1") }
+        if count == 0 { throw UsageError("--count is at least 1") }
     }
 
     mutating func run() throws {
@@ -300,13 +293,13 @@ struct SimulatorCommand: ParsableCommand {
         let bugs = InjectedBug.all.enumerated().filter { only.isEmpty || $0.element.name.contains(only) }
         let missed = Counter()
         let next = Counter()
-        DispatchQueue.concurrentPerform(iterations: min(processCount, bugs.count)) { _ in
+        DispatchQueue.concurrentPerform(iterations: min(processCount, bugs.count)) { [seed] _ in
             while true {
                 let index = next.increment() - 1
                 guard index < bugs.count else { return }
                 let (number, bug) = bugs[index]
                 let first = seed ?? bug.firstSeed
-                if let caught = hunt(number, first..<first + bug.seedCount) {
+                if let caught = Self.hunt(number, first..<first + bug.seedCount) {
                     say("\(bug.name) | seed \(caught.seed) | \(caught.rule)")
                 } else {
                     say("\(bug.name) | NOT CAUGHT in \(bug.seedCount) seeds")
@@ -318,7 +311,7 @@ struct SimulatorCommand: ParsableCommand {
         if missed.value > 0 { throw ExitCode.failure }
     }
 
-    private func hunt(_ number: Int, _ seeds: Range<UInt64>) -> (seed: UInt64, rule: String)? {
+    private static func hunt(_ number: Int, _ seeds: Range<UInt64>) -> (seed: UInt64, rule: String)? {
         for seed in seeds {
             var rule = ""
             let result = Child.run(["--injected", "\(number)", "--seed", "\(seed)"]) { rule = $0 }

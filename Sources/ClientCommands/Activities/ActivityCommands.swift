@@ -1,26 +1,24 @@
-import ArgumentParser
 import FoundationEssentials
+import RaftoralArguments
 import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 /// `raftoral activity …`, by the calls of Temporal's API.
-package struct ActivityCommand: ParsableCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "activity", abstract: "Manage standalone activities and the activities of workflows.",
-        discussion:
+package struct ActivityCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "activity", summary: "Manage standalone activities and the activities of workflows.",
+        details:
             "With --workflow, the commands pause, unpause, reset and update act on the activities of that workflow.",
         subcommands: [
             Start.self, Result.self, Describe.self, List.self, Count.self, Cancel.self, Terminate.self, Pause.self,
             Unpause.self, Reset.self, Update.self, Delete.self,
         ])
 
-    package init() {}
-
-    struct Target: ParsableArguments {
+    struct Target: ArgumentGroup {
         @Argument(help: "The activity's id.") var id: String
-        @Option(name: .run, help: "The run's id. Default: the newest run.") var runID: String = ""
-        @OptionGroup var scope: NamespaceOption
+        @Option("--run --run-id", help: "The run's id. Default: the newest run.") var runID: String = ""
+        @Include var scope: NamespaceOption
 
         func send(_ request: some MethodRequest, _ outcome: String, _ client: ClusterClient) async throws(ClientFailure)
         {
@@ -30,24 +28,24 @@ package struct ActivityCommand: ParsableCommand {
     }
 
     struct Start: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "start", abstract: "Start a standalone activity. By default, an attempt may take 10 minutes.",
-            discussion:
+        static let info = CommandInfo(
+            name: "start", summary: "Start a standalone activity. By default, an attempt may take 10 minutes.",
+            details:
                 "For example: raftoral activity start --type resize --task-queue images --input '\"a.png\"' --wait")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
         @Option(help: "The type of the activity.") var type: String
         @Option(help: "Its id. Default: a new one.") var id: String?
-        @OptionGroup var arguments: InputOptions
-        @OptionGroup var settings: ActivitySettings
+        @Include var arguments: InputOptions
+        @Include var settings: ActivitySettings
         @Option(help: .duration("Wait this long before the first attempt."), transform: TimeSpan.precise)
         var delay: TimeSpan?
         @Flag(help: "Wait for the result and print it.") var wait = false
 
         func validate() throws {
             if settings.taskQueue == nil {
-                throw ValidationError("Missing expected argument '--task-queue <task-queue>'")
+                throw UsageError("Missing expected argument '--task-queue <task-queue>'")
             }
         }
 
@@ -72,11 +70,11 @@ package struct ActivityCommand: ParsableCommand {
     }
 
     struct Result: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "result", abstract: "Wait for the end of an activity and print its result.")
+        static let info = CommandInfo(
+            name: "result", summary: "Wait for the end of an activity and print its result.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await client.printResult(ofActivity: target.id, run: target.runID, in: target.scope)
@@ -84,11 +82,11 @@ package struct ActivityCommand: ParsableCommand {
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "describe", abstract: "Show an activity, and why it waits.")
+        static let info = CommandInfo(
+            name: "describe", summary: "Show an activity, and why it waits.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let view = try await client.activity(target.id, run: target.runID, in: target.scope)
@@ -98,16 +96,16 @@ package struct ActivityCommand: ParsableCommand {
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "list", abstract: "List standalone activities: the open ones first, newest first.")
+        static let info = CommandInfo(
+            name: "list", summary: "List standalone activities: the open ones first, newest first.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
-        @Option(name: .shortAndLong, help: "A filter, such as \"ActivityType = 'resize'\".") var query: String = ""
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
+        @Option("--query -q", help: "A filter, such as \"ActivityType = 'resize'\".") var query: String = ""
         @Option(help: "The number of activities, up to 1000.") var limit: Int32 = 100
 
         func validate() throws {
-            guard (1...1_000).contains(limit) else { throw ValidationError("--limit is from 1 to 1000.") }
+            guard (1...1_000).contains(limit) else { throw UsageError("--limit is from 1 to 1000.") }
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -126,11 +124,11 @@ package struct ActivityCommand: ParsableCommand {
     }
 
     struct Count: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "count", abstract: "Count activities.")
+        static let info = CommandInfo(name: "count", summary: "Count activities.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
-        @Option(name: .shortAndLong, help: "A filter, which may end in GROUP BY ExecutionStatus.") var query: String =
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
+        @Option("--query -q", help: "A filter, which may end in GROUP BY ExecutionStatus.") var query: String =
             ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -141,11 +139,11 @@ package struct ActivityCommand: ParsableCommand {
     }
 
     struct Cancel: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "cancel", abstract: "Cancel an activity. A running attempt is asked to end.")
+        static let info = CommandInfo(
+            name: "cancel", summary: "Cancel an activity. A running attempt is asked to end.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
         @Option(help: "The reason, which is stored with the activity.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -157,10 +155,10 @@ package struct ActivityCommand: ParsableCommand {
     }
 
     struct Terminate: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "terminate", abstract: "End an activity at once.")
+        static let info = CommandInfo(name: "terminate", summary: "End an activity at once.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
         @Option(help: "The reason, which is stored with the activity.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -172,11 +170,11 @@ package struct ActivityCommand: ParsableCommand {
     }
 
     struct Delete: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "delete", abstract: "Terminate an activity unless it has ended, and remove it.")
+        static let info = CommandInfo(
+            name: "delete", summary: "Terminate an activity unless it has ended, and remove it.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.DeleteActivityExecutionRequest(

@@ -1,5 +1,5 @@
-import ArgumentParser
 import FoundationEssentials
+import RaftoralArguments
 import RaftoralBase
 import RaftoralOperatorMessages
 import RaftoralProtobuf
@@ -7,7 +7,7 @@ import RaftoralTemporalMessages
 
 extension ActivityCommand {
     /// A standalone activity, or pending activities of a workflow.
-    struct Selection: ParsableArguments {
+    struct Selection: ArgumentGroup {
         struct Match {
             var id, runID: String
             var type = ""
@@ -21,21 +21,21 @@ extension ActivityCommand {
 
         @Argument(help: "The activity's id. Optional if the workflow has only one pending activity.") var id: String?
         @Option(
-            name: [.long, .customLong("workflow-id")],
+            "--workflow --workflow-id",
             help: "The activity's workflow. Omit it for a standalone activity.")
         var workflow: String = ""
         @Option(
-            name: [.long, .customLong("activity-type")],
+            "--type --activity-type",
             help: "Instead of an id: the workflow's pending activities of this type.")
         var type: String?
-        @Option(name: .run, help: "The run's id. Default: the newest run.") var run: String?
-        @OptionGroup var scope: NamespaceOption
+        @Option("--run --run-id", help: "The run's id. Default: the newest run.") var run: String?
+        @Include var scope: NamespaceOption
 
         func validate() throws {
             if id == nil, workflow.isEmpty {
-                throw ValidationError("Give the id of a standalone activity, or --workflow.")
+                throw UsageError("Give the id of a standalone activity, or --workflow.")
             }
-            if id != nil, type != nil { throw ValidationError("Give an activity id or --type, not both.") }
+            if id != nil, type != nil { throw UsageError("Give an activity id or --type, not both.") }
         }
 
         func send<Request: MethodRequest>(_ outcome: String, _ client: ClusterClient, _ request: (Match) -> Request)
@@ -98,12 +98,12 @@ extension ActivityCommand {
     }
 
     struct Pause: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "pause", abstract: "Pause an activity, so that no new attempt starts.")
+        static let info = CommandInfo(
+            name: "pause", summary: "Pause an activity, so that no new attempt starts.")
 
-        @OptionGroup var target: Selection
+        @Include var target: Selection
         @Option(help: "The reason for the pause.") var reason: String = ""
-        @OptionGroup var options: ClientOptions
+        @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await target.send("is paused", client) {
@@ -115,12 +115,12 @@ extension ActivityCommand {
     }
 
     struct Unpause: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "unpause", abstract: "Resume a paused activity.", aliases: ["resume"])
+        static let info = CommandInfo(
+            name: "unpause", summary: "Resume a paused activity.", aliases: ["resume"])
 
-        @OptionGroup var target: Selection
+        @Include var target: Selection
         @Option(help: "The reason for resuming it.") var reason: String = ""
-        @OptionGroup var options: ClientOptions
+        @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await target.send("continues", client) {
@@ -132,13 +132,13 @@ extension ActivityCommand {
     }
 
     struct Reset: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "reset", abstract: "Retry an activity now, and count its attempts from 1.")
+        static let info = CommandInfo(
+            name: "reset", summary: "Retry an activity now, and count its attempts from 1.")
 
-        @OptionGroup var target: Selection
+        @Include var target: Selection
         @Flag(help: "Do not resume the activity if it is paused.") var keepPaused = false
         @Flag(help: "Discard the details of its last heartbeat.") var resetHeartbeat = false
-        @OptionGroup var options: ClientOptions
+        @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await target.send("is reset", client) {
@@ -151,15 +151,15 @@ extension ActivityCommand {
     }
 
     struct Update: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "update", abstract: "Change the task queue, timeouts or retries of an activity.",
-            discussion: "Options that you do not give keep their values. A timeout of 0s removes that timeout.",
+        static let info = CommandInfo(
+            name: "update", summary: "Change the task queue, timeouts or retries of an activity.",
+            details: "Options that you do not give keep their values. A timeout of 0s removes that timeout.",
             aliases: ["update-options"])
 
-        @OptionGroup var target: Selection
-        @OptionGroup var settings: ActivitySettings
+        @Include var target: Selection
+        @Include var settings: ActivitySettings
         @Flag(help: "Restore the options that the activity started with.") var restoreOptions = false
-        @OptionGroup var options: ClientOptions
+        @Include var options: ClientOptions
 
         func validate() throws { try settings.validateChange(restores: restoreOptions) }
 

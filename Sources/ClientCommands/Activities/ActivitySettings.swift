@@ -1,11 +1,11 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralTemporalMessages
 
 /// The options of an activity, for starting one and for changing one or many.
-struct ActivitySettings: ParsableArguments {
+struct ActivitySettings: ArgumentGroup {
     @Option(help: "The task queue of the activity's workers.") var taskQueue: String?
     @Option(
-        name: [.long, .customLong("attempt-timeout")], help: .duration("The time limit for one attempt."),
+        "--start-to-close-timeout --attempt-timeout", help: .duration("The time limit for one attempt."),
         transform: TimeSpan.precise)
     var startToCloseTimeout: TimeSpan?
     @Option(help: .duration("The time limit for all attempts together."), transform: TimeSpan.precise)
@@ -14,8 +14,8 @@ struct ActivitySettings: ParsableArguments {
     var scheduleToStartTimeout: TimeSpan?
     @Option(help: .duration("The longest time between heartbeats."), transform: TimeSpan.precise)
     var heartbeatTimeout: TimeSpan?
-    @OptionGroup var retry: RetryOptions
-    @OptionGroup var order: PriorityOptions
+    @Include var retry: RetryOptions
+    @Include var order: PriorityOptions
 
     /// Names the given fields, and is nil if there are none.
     var mask: Temporal.FieldMask? {
@@ -46,7 +46,7 @@ struct ActivitySettings: ParsableArguments {
 
     func validateChange(restores: Bool) throws {
         guard restores == (mask == nil) else {
-            throw ValidationError("Give either the options to change, such as --attempts 5, or --restore-options.")
+            throw UsageError("Give either the options to change, such as --attempts 5, or --restore-options.")
         }
     }
 }

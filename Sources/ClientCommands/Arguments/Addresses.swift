@@ -1,10 +1,10 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 
 extension HostPort {
     /// For flags: says what is wrong, where a plain failure would only say "invalid".
     package static func argument(_ text: String) throws -> HostPort {
-        guard let address = HostPort(text) else { throw ValidationError("\(fault(in: text)).") }
+        guard let address = HostPort(text) else { throw UsageError("\(fault(in: text)).") }
         return address
     }
 
@@ -37,7 +37,7 @@ package struct PeerList {
         let addresses = try text.split(separator: ",").map { part in
             try HostPort.argument(part.split(whereSeparator: \.isWhitespace).joined(separator: " "))
         }
-        guard !addresses.isEmpty else { throw ValidationError("write HOST:PORT, several with commas between them.") }
+        guard !addresses.isEmpty else { throw UsageError("write HOST:PORT, several with commas between them.") }
         return PeerList(addresses: addresses)
     }
 }

@@ -1,5 +1,5 @@
-import ArgumentParser
 import Glibc
+import RaftoralArguments
 import RaftoralBase
 import RaftoralTemporalMessages
 
@@ -16,7 +16,7 @@ package enum PastTime: Sendable {
         if let time = date(text) { return .exact(time) }
         if let time = date("1970-01-01T\(text)") ?? date("1970-01-01T\(text)Z") { return .daily(time) }
         if let offset = offset(text) ?? offset(text + " ago") { return .ago(-offset) }
-        throw ValidationError("write a time such as \(forms). A date with a time needs Z or an offset")
+        throw UsageError("write a time such as \(forms). A date with a time needs Z or an offset")
     }
 
     package func milliseconds(by clock: any Clock) -> Int64 {
@@ -53,7 +53,7 @@ extension Temporal.Timestamp {
     static func argument(_ text: String) throws -> Self {
         if let exact = PastTime.date(text) { return Self(milliseconds: exact) }
         guard let offset = PastTime.offset(text) else {
-            throw ValidationError("write a time such as 2026-01-31T13:00:00+01:00, 2026-01-31 (UTC), now or 'in 2h'")
+            throw UsageError("write a time such as 2026-01-31T13:00:00+01:00, 2026-01-31 (UTC), now or 'in 2h'")
         }
         return Self(milliseconds: Int64(Glibc.time(nil)) * 1_000 + offset)
     }

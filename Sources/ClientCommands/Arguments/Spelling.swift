@@ -1,4 +1,4 @@
-import ArgumentParser
+import RaftoralArguments
 
 /// How all commands read the words and numbers that people type.
 package enum Spelling {
@@ -10,7 +10,7 @@ package enum Spelling {
     /// Reads `25` or `25%`. The cluster checks the range.
     static func percentage(_ text: String) throws -> Float {
         guard let value = number(text, unit: "%") else {
-            throw ValidationError("write a percentage from 0 to 100, such as 25 or 25%")
+            throw UsageError("write a percentage from 0 to 100, such as 25 or 25%")
         }
         return value
     }
@@ -18,7 +18,7 @@ package enum Spelling {
     /// Reads `10` or `10/s`. The cluster checks the range.
     static func rate(_ text: String) throws -> Float {
         guard let value = number(text, unit: "/s") else {
-            throw ValidationError("write a number per second, such as 10 or 10/s")
+            throw UsageError("write a number per second, such as 10 or 10/s")
         }
         return value
     }
@@ -30,9 +30,13 @@ package enum Spelling {
 }
 
 /// One of a few words, in any spelling with the same `Spelling.key`. The help and the completions list the words.
-package protocol Choice: ExpressibleByArgument, CaseIterable, RawRepresentable where RawValue == String {}
+package protocol Choice: ArgumentValue, CaseIterable, RawRepresentable where RawValue == String {}
 
 extension Choice {
+    package static var choices: [String] { names }
+
+    package var argument: String { rawValue }
+
     package init?(argument: String) {
         guard let choice = try? Self.choice(argument) else { return nil }
         self = choice
@@ -45,25 +49,18 @@ extension CaseIterable where Self: RawRepresentable, RawValue == String {
 
     package static func choice(_ text: String) throws -> Self {
         guard let choice = allCases.first(where: { Spelling.key($0.rawValue) == Spelling.key(text) }) else {
-            throw ValidationError("write one of \(names.joined(separator: ", "))")
+            throw UsageError("write one of \(names.joined(separator: ", "))")
         }
         return choice
     }
 }
 
-extension ArgumentHelp {
-    package static func duration(_ text: String) -> ArgumentHelp { ArgumentHelp(text, valueName: "duration") }
+extension Help {
+    package static func duration(_ text: String) -> Help { Help(text, valueName: "duration") }
 
-    package static func time(_ text: String) -> ArgumentHelp { ArgumentHelp(text, valueName: "time") }
+    package static func time(_ text: String) -> Help { Help(text, valueName: "time") }
 
-    package static func size(_ text: String) -> ArgumentHelp { ArgumentHelp(text, valueName: "size") }
+    package static func size(_ text: String) -> Help { Help(text, valueName: "size") }
 
-    package static func file(_ text: String) -> ArgumentHelp { ArgumentHelp(text, valueName: "file") }
-}
-
-extension NameSpecification {
-    /// The second names are those of Temporal's command line.
-    static var run: NameSpecification { [.customLong("run"), .customLong("run-id")] }
-
-    static var build: NameSpecification { [.customLong("build"), .customLong("build-id")] }
+    package static func file(_ text: String) -> Help { Help(text, valueName: "file") }
 }

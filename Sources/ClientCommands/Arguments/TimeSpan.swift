@@ -1,4 +1,4 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralTemporalMessages
 
@@ -26,7 +26,7 @@ package struct TimeSpan: Equatable, Sendable, CustomStringConvertible {
     package static func argument(_ text: String) throws -> TimeSpan {
         let span = try precise(text)
         guard span.seconds > 0, span.milliseconds.isMultiple(of: 1_000) else {
-            throw ValidationError("this duration must be a whole number of seconds, and at least 1s")
+            throw UsageError("this duration must be a whole number of seconds, and at least 1s")
         }
         return span
     }
@@ -35,10 +35,10 @@ package struct TimeSpan: Equatable, Sendable, CustomStringConvertible {
     package static func precise(_ text: String) throws -> TimeSpan {
         if text.lowercased() == "forever" { return forever }
         guard let length = text == "0" ? 0 : length(of: text) else {
-            throw ValidationError("write a duration with a unit (ms, s, m, h, d or w), such as 30s, 1h30m or 7d")
+            throw UsageError("write a duration with a unit (ms, s, m, h, d or w), such as 30s, 1h30m or 7d")
         }
         guard length <= Double(forever.milliseconds) else {
-            throw ValidationError("the longest duration is \(forever.seconds / 86_400)d, which is also written forever")
+            throw UsageError("the longest duration is \(forever.seconds / 86_400)d, which is also written forever")
         }
         // A tiny duration must not become 0, which removes a timeout.
         return TimeSpan(milliseconds: length > 0 ? max(1, Int64(length.rounded())) : 0)

@@ -1,23 +1,21 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// `raftoral batch …`, by the calls of Temporal's API.
-package struct BatchCommand: ParsableCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "batch", abstract: "Act on many workflows at once.",
-        discussion: "A batch job runs in the cluster, continues after a leader change, and acts once on each workflow.",
+package struct BatchCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "batch", summary: "Act on many workflows at once.",
+        details: "A batch job runs in the cluster, continues after a leader change, and acts once on each workflow.",
         subcommands: [Start.self, Describe.self, List.self, Stop.self])
 
-    package init() {}
-
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "describe", abstract: "Show the progress of a batch job.")
+        static let info = CommandInfo(
+            name: "describe", summary: "Show the progress of a batch job.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
         @Argument(help: "The job's id.") var job: String
         @Flag(help: "Show the progress until the job has ended.") var wait = false
 
@@ -27,11 +25,11 @@ package struct BatchCommand: ParsableCommand {
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "list", abstract: "List the batch jobs, the newest first.")
+        static let info = CommandInfo(
+            name: "list", summary: "List the batch jobs, the newest first.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.ListBatchOperationsRequest(namespace: scope.name, pageSize: .max)
@@ -45,11 +43,11 @@ package struct BatchCommand: ParsableCommand {
     }
 
     struct Stop: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "stop", abstract: "Stop a batch job. What it has done stays done.")
+        static let info = CommandInfo(
+            name: "stop", summary: "Stop a batch job. What it has done stays done.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
         @Argument(help: "The job's id.") var job: String
         @Option(help: "The reason, which is stored with the job.") var reason: String
 

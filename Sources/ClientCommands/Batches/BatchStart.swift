@@ -1,5 +1,5 @@
-import ArgumentParser
 import FoundationEssentials
+import RaftoralArguments
 import RaftoralBase
 import RaftoralMessages
 import RaftoralOperatorMessages
@@ -19,40 +19,40 @@ extension BatchCommand {
     }
 
     struct Start: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "start", abstract: "Start a batch job.",
-            discussion: """
+        static let info = CommandInfo(
+            name: "start", summary: "Start a batch job.",
+            details: """
                 'retry', also called 'reset', continues each run from its own failed step. Examples:
                   raftoral batch start retry -q "ExecutionStatus = 'Failed'" --dry-run
                   raftoral batch start cancel -q "WorkflowType = 'Import'" --reason old --yes
                 """)
 
         @Argument(help: "What to do to each workflow.") var action: Action
-        @Option(name: .shortAndLong, help: "The runs that match this list filter.") var query: String = ""
+        @Option("--query -q", help: "The runs that match this list filter.") var query: String = ""
         @Option(help: "Instead, the newest run of this workflow. May be repeated.") var id: [String] = []
         @Option(help: "The reason, which is stored with the job. Required with --yes.") var reason: String = ""
         @Flag(help: "Show what the job would do, and change nothing.") var dryRun = false
-        @Flag(name: .shortAndLong, help: "Confirm the job. Without it, nothing is changed.") var yes = false
+        @Flag("--yes -y", help: "Confirm the job. Without it, nothing is changed.") var yes = false
         @Flag(help: "Show the progress until the job has ended.") var wait = false
         @Option(help: "Runs per second. (default: 500)", transform: Spelling.rate) var rate: Float?
         @Option(help: "An id for the job. Repeating it starts no second job.") var job: String?
         @Flag(help: "For retry: include runs in which completed steps must run again.") var allowRepeats = false
         @Option(help: "The name of the signal.") var signal: String = ""
-        @OptionGroup var arguments: InputOptions
+        @Include var arguments: InputOptions
         @Flag(help: "Terminate, cancel or delete standalone activities instead of workflows.") var activities = false
         @Option(help: "For the actions on activities: only those of this type.") var activityType: String?
         @Flag(help: "For reset-activities: do not resume paused activities.") var keepPaused = false
         @Flag(help: "For update-activities: restore the original options.") var restoreOptions = false
-        @OptionGroup var scope: NamespaceOption
-        @OptionGroup(title: "Options for update-activities") var settings: ActivitySettings
-        @OptionGroup var options: ClientOptions
+        @Include var scope: NamespaceOption
+        @Include(title: "Options for update-activities") var settings: ActivitySettings
+        @Include var options: ClientOptions
 
         func validate() throws {
-            guard query.isEmpty != id.isEmpty else { throw ValidationError("Give either --query or --id.") }
-            if yes, !dryRun, reason.isEmpty { throw ValidationError("Missing expected argument '--reason <reason>'") }
-            if action == .signal, signal.isEmpty { throw ValidationError("The action 'signal' needs --signal.") }
+            guard query.isEmpty != id.isEmpty else { throw UsageError("Give either --query or --id.") }
+            if yes, !dryRun, reason.isEmpty { throw UsageError("Missing expected argument '--reason <reason>'") }
+            if action == .signal, signal.isEmpty { throw UsageError("The action 'signal' needs --signal.") }
             // An unset shell variable must not widen the job to all activities.
-            if activityType == "" { throw ValidationError("--activity-type is empty. Omit it to select all types.") }
+            if activityType == "" { throw UsageError("--activity-type is empty. Omit it to select all types.") }
             try allow("--activities", activities, for: .terminate, .cancel, .delete)
             try allow("--signal or --input", !signal.isEmpty || arguments.isGiven, for: .signal)
             try allow("--allow-repeats", allowRepeats, for: .retry, .reset)
@@ -67,7 +67,7 @@ extension BatchCommand {
 
         private func allow(_ flag: String, _ isGiven: Bool, for actions: Action...) throws {
             guard isGiven, !actions.contains(action) else { return }
-            throw ValidationError("Use \(flag) only with: \(actions.map(\.rawValue).joined(separator: ", ")).")
+            throw UsageError("Use \(flag) only with: \(actions.map(\.rawValue).joined(separator: ", ")).")
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {

@@ -1,26 +1,24 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// `raftoral deployment …`, by the calls of Temporal's API.
-package struct DeploymentCommand: ParsableCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "deployment", abstract: "Choose which version of your workers gets the work.",
-        discussion: "A worker deployment and its versions appear when their workers poll.",
+package struct DeploymentCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "deployment", summary: "Choose which version of your workers gets the work.",
+        details: "A worker deployment and its versions appear when their workers poll.",
         subcommands: [
             List.self, Describe.self, SetCurrent.self, Ramp.self, Rollback.self, Pin.self, Unpin.self, Delete.self,
         ])
 
-    package init() {}
-
-    struct Target: ParsableArguments {
+    struct Target: ArgumentGroup {
         @Argument(help: "The deployment's name.") var name: String
-        @OptionGroup var scope: NamespaceOption
+        @Include var scope: NamespaceOption
     }
 
     /// What a change of the routing takes.
-    struct Change: ParsableArguments {
-        @Option(name: .build, help: "The build id of the version.") var build: String?
+    struct Change: ArgumentGroup {
+        @Option("--build --build-id", help: "The build id of the version.") var build: String?
         @Flag(help: "Use the unversioned workers instead of a --build.") var unversioned = false
         @Flag(help: "Proceed even if the version has no workers, or lacks a busy task queue.") var force = false
         @Option(help: "Who makes the change. It must match the deployment's manager, if there is one.") var identity =
@@ -30,10 +28,10 @@ package struct DeploymentCommand: ParsableCommand {
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "list", abstract: "List the worker deployments.")
+        static let info = CommandInfo(name: "list", summary: "List the worker deployments.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let pages = try await client.pages(next: \.nextPageToken) {
@@ -47,24 +45,24 @@ package struct DeploymentCommand: ParsableCommand {
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "describe", abstract: "Show the versions, and the runs pinned to each.")
+        static let info = CommandInfo(
+            name: "describe", summary: "Show the versions, and the runs pinned to each.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
 
         func run(_ client: ClusterClient) async throws(ClientFailure) { try await client.show(target) }
     }
 
     struct SetCurrent: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "set-current", abstract: "Send new and auto-upgrading workflows to a version.")
+        static let info = CommandInfo(
+            name: "set-current", summary: "Send new and auto-upgrading workflows to a version.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
-        @OptionGroup var change: Change
+        @Include var options: ClientOptions
+        @Include var target: Target
+        @Include var change: Change
 
-        func validate() throws { if !change.isNamed { throw ValidationError("Give either --build or --unversioned.") } }
+        func validate() throws { if !change.isNamed { throw UsageError("Give either --build or --unversioned.") } }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.SetWorkerDeploymentCurrentVersionRequest(
@@ -76,21 +74,21 @@ package struct DeploymentCommand: ParsableCommand {
     }
 
     struct Ramp: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "ramp", abstract: "Send a percentage of new and auto-upgrading workflows to another version.")
+        static let info = CommandInfo(
+            name: "ramp", summary: "Send a percentage of new and auto-upgrading workflows to another version.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
-        @OptionGroup var change: Change
+        @Include var options: ClientOptions
+        @Include var target: Target
+        @Include var change: Change
         @Option(
-            name: [.long, .customLong("percentage")], help: "The share of workflows, such as 25 or 25%.",
+            "--percent --percentage", help: "The share of workflows, such as 25 or 25%.",
             transform: Spelling.percentage) var percent: Float?
         @Flag(help: "End the ramp.") var end = false
 
         func validate() throws {
             let isEnd = end && change.build == nil && !change.unversioned && percent == nil
             guard isEnd || !end && change.isNamed && percent != nil else {
-                throw ValidationError("Give --percent with either --build or --unversioned, or give only --end.")
+                throw UsageError("Give --percent with either --build or --unversioned, or give only --end.")
             }
         }
 
@@ -105,13 +103,13 @@ package struct DeploymentCommand: ParsableCommand {
     }
 
     struct Pin: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "pin", abstract: "Pin a running workflow to a version, overriding its code.")
+        static let info = CommandInfo(
+            name: "pin", summary: "Pin a running workflow to a version, overriding its code.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
-        @Option(name: .build, help: "The build id of the version.") var build: String
-        @Option(name: [.long, .customLong("workflow-id")], help: "The workflow's id.") var id: String
+        @Include var options: ClientOptions
+        @Include var target: Target
+        @Option("--build --build-id", help: "The build id of the version.") var build: String
+        @Option("--id --workflow-id", help: "The workflow's id.") var id: String
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let pin = Temporal.VersioningOverride.PinnedOverride(
@@ -122,12 +120,12 @@ package struct DeploymentCommand: ParsableCommand {
     }
 
     struct Unpin: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "unpin", abstract: "Remove the override of a running workflow.")
+        static let info = CommandInfo(
+            name: "unpin", summary: "Remove the override of a running workflow.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
-        @Option(name: [.long, .customLong("workflow-id")], help: "The workflow's id.") var id: String
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
+        @Option("--id --workflow-id", help: "The workflow's id.") var id: String
         @Flag(help: "Make the workflow follow the current version, overriding its code.") var autoUpgrade = false
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -138,12 +136,12 @@ package struct DeploymentCommand: ParsableCommand {
     }
 
     struct Delete: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "delete", abstract: "Delete an unused version, or a deployment without versions.")
+        static let info = CommandInfo(
+            name: "delete", summary: "Delete an unused version, or a deployment without versions.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
-        @Option(name: .build, help: "Delete only the version with this build id.") var build: String?
+        @Include var options: ClientOptions
+        @Include var target: Target
+        @Option("--build --build-id", help: "Delete only the version with this build id.") var build: String?
         @Flag(help: "Proceed even if open workflows are pinned to the version.") var force = false
         @Option(help: "Who makes the change. It must match the deployment's manager, if there is one.") var identity =
             "raftoral"

@@ -1,18 +1,18 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 extension DeploymentCommand {
     struct Rollback: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "rollback", abstract: "End the ramp or, if there is none, return to the previous version.",
-            discussion: """
+        static let info = CommandInfo(
+            name: "rollback", summary: "End the ramp or, if there is none, return to the previous version.",
+            details: """
                 Each call takes one step, and a second return undoes the first. In scripts that retry, use 'set-current' or \
                 'ramp --end'. Pinned workflows stay on their version: 'raftoral deployment pin' moves one.
                 """)
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
         @Flag(help: "Proceed even if the previous version lacks a busy task queue.") var force = false
         @Option(help: "Who makes the change. It must match the deployment's manager, if there is one.")
         var identity = "raftoral"

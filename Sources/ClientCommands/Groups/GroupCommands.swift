@@ -1,20 +1,18 @@
-import ArgumentParser
 import FoundationEssentials
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralMessages
 
 /// `raftoral group …`
-package struct GroupCommand: ParsableCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "group", abstract: "Scale out: put namespaces on further groups of nodes.",
+package struct GroupCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "group", summary: "Scale out: put namespaces on further groups of nodes.",
         subcommands: [GroupList.self, Add.self, Split.self, Abort.self])
 
-    package init() {}
-
-    struct NewNodes: ParsableArguments {
+    struct NewNodes: ArgumentGroup {
         @Option(
-            help: ArgumentHelp(
+            help: Help(
                 "The ids of the spare nodes that form the group, separated by commas. (default: 3 nodes, spread over the zones)",
                 valueName: "ids"))
         var nodes: String?
@@ -28,18 +26,18 @@ package struct GroupCommand: ParsableCommand {
 
         func validate() throws {
             if numbers.contains(nil) {
-                throw ValidationError(
+                throw UsageError(
                     "--nodes takes node ids, such as 4,5,6. 'raftoral group list' shows the spare nodes.")
             }
         }
     }
 
     struct Add: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "add", abstract: "Make an empty group of spare nodes.",
-            discussion: "Start the nodes with --peers and --spare first. A group cannot be removed or merged later.")
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var new: NewNodes
+        static let info = CommandInfo(
+            name: "add", summary: "Make an empty group of spare nodes.",
+            details: "Start the nodes with --peers and --spare first. A group cannot be removed or merged later.")
+        @Include var options: ClientOptions
+        @Include var new: NewNodes
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let added = try await client.write(AddGroupRequest(nodeIDs: new.ids, requestID: UUID().uuidString))
@@ -52,27 +50,27 @@ package struct GroupCommand: ParsableCommand {
     }
 
     struct Split: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "split",
-            abstract: "Move namespaces, or half of one, to a new group of spare nodes, while they run.",
-            discussion: """
+        static let info = CommandInfo(
+            name: "split",
+            summary: "Move namespaces, or half of one, to a new group of spare nodes, while they run.",
+            details: """
                 The new nodes first copy the whole group. Then calls for the namespaces pause for a moment. The cluster \
                 continues if this command ends. A committed split cannot be undone.
                 """)
-        @OptionGroup var options: ClientOptions
+        @Include var options: ClientOptions
         @Argument(help: "The group that has the namespaces now.") var group: UInt64
-        @Option(name: .shortAndLong, help: "A namespace to move. Repeat the flag for several.") var namespace:
-            [String] = []
+        @Option("--namespace -n", help: "A namespace to move. Repeat the flag for several.") var namespace: [String] =
+            []
         @Option(
-            help: ArgumentHelp(
+            help: Help(
                 "A namespace of which half of this group's workflows move. Repeat the flag for several.",
                 valueName: "namespace"))
         var halve: [String] = []
-        @OptionGroup var new: NewNodes
+        @Include var new: NewNodes
 
         func validate() throws {
             guard namespace.isEmpty == halve.isEmpty else { return }
-            throw ValidationError(
+            throw UsageError(
                 "Name the namespaces either with --namespace, to move them, or with --halve.")
         }
 
@@ -99,9 +97,9 @@ package struct GroupCommand: ParsableCommand {
     }
 
     struct Abort: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "abort", abstract: "Stop a split that is not committed yet.")
-        @OptionGroup var options: ClientOptions
+        static let info = CommandInfo(
+            name: "abort", summary: "Stop a split that is not committed yet.")
+        @Include var options: ClientOptions
         @Argument(help: "The new group, or the one that is being split.") var group: UInt64
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {

@@ -1,12 +1,12 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralMessages
 
 struct GroupList: ClientCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "list", abstract: "Show the groups with their nodes, size, load and namespaces.")
-    @OptionGroup var options: ClientOptions
+    static let info = CommandInfo(
+        name: "list", summary: "Show the groups with their nodes, size, load and namespaces.")
+    @Include var options: ClientOptions
 
     private struct View: Encodable {
         struct Group: Encodable {

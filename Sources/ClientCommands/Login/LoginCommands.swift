@@ -1,4 +1,4 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralMessages
 
@@ -8,17 +8,17 @@ package struct LoginCommand: ClientCommand {
     static let tooLate = ClientFailure(
         "nobody has signed in within \(loginMillisecondsMax / 60_000) minutes: run 'raftoral login' again", .notAllowed)
 
-    package static let configuration = CommandConfiguration(
-        commandName: "login", abstract: "Sign in with the cluster's identity provider.",
-        discussion: "Later commands for these addresses use the login, unless they are given a token.")
+    package static let info = CommandInfo(
+        name: "login", summary: "Sign in with the cluster's identity provider.",
+        details: "Later commands for these addresses use the login, unless they are given a token.")
 
-    @Flag(name: .customLong("no-browser"), help: "Open no browser: use one anywhere, and paste its last address.")
+    @Flag("--no-browser", help: "Open no browser: use one anywhere, and paste its last address.")
     var noBrowser = false
     @Flag(help: "Confirm a code on another device. The provider must allow that (RFC 8628).") var device = false
     @Option(help: "The port of 127.0.0.1 to which the browser returns. (default: a free one)") var redirectPort: UInt16?
     @Flag(help: "Do not sign in, but print a valid token of the stored login, for other programs.")
     var printToken = false
-    @OptionGroup package var options: ClientOptions
+    @Include package var options: ClientOptions
 
     package init() {}
 
@@ -80,9 +80,9 @@ package struct LoginCommand: ClientCommand {
 }
 
 package struct LogoutCommand: ClientCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "logout", abstract: "Delete the stored login, and have the provider revoke it.")
-    @OptionGroup package var options: ClientOptions
+    package static let info = CommandInfo(
+        name: "logout", summary: "Delete the stored login, and have the provider revoke it.")
+    @Include package var options: ClientOptions
 
     package init() {}
 

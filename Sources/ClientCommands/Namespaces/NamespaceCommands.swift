@@ -1,32 +1,30 @@
-import ArgumentParser
 import Glibc
+import RaftoralArguments
 import RaftoralBase
 import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// `raftoral namespace …`, by the calls of Temporal's API. Quotas and usage have calls of their own.
-package struct NamespaceCommand: ParsableCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "namespace", abstract: "Create, show, change and delete namespaces.",
-        discussion: "A namespace has its own workflow ids, task queues, search attributes and retention.",
+package struct NamespaceCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "namespace", summary: "Create, show, change and delete namespaces.",
+        details: "A namespace has its own workflow ids, task queues, search attributes and retention.",
         subcommands: [Create.self, Describe.self, List.self, Update.self, Deprecate.self, Delete.self])
 
-    package init() {}
-
-    struct Name: ParsableArguments {
+    struct Name: ArgumentGroup {
         @Argument(help: "The namespace's name.") var name: String
 
         // A node would take it for 'default'.
-        func validate() throws { if name.isEmpty { throw ValidationError("The name of the namespace is empty.") } }
+        func validate() throws { if name.isEmpty { throw UsageError("The name of the namespace is empty.") } }
     }
 
-    struct Details: ParsableArguments {
+    struct Details: ArgumentGroup {
         @Option(help: "What the namespace is for.") var description: String = ""
         @Option(help: "The email address of its owner.") var email: String = ""
         @Option(help: "KEY=VALUE, stored with the namespace. May be repeated.") var data: [String] = []
         @Option(
-            help: ArgumentHelp(
+            help: Help(
                 "Export ended workflows to cold storage before retention deletes them: on, off, or a --cold-storage of the nodes.",
                 valueName: "location"))
         var export: String?
@@ -36,10 +34,10 @@ package struct NamespaceCommand: ParsableCommand {
 
         func validate() throws {
             if export == "" {
-                throw ValidationError("--export is empty: give on, off, or a --cold-storage of the nodes.")
+                throw UsageError("--export is empty: give on, off, or a --cold-storage of the nodes.")
             }
             guard let text = data.first(where: { !$0.contains("=") || $0.hasPrefix("=") }) else { return }
-            throw ValidationError("--data is KEY=VALUE, not '\(text.escapingControls())'.")
+            throw UsageError("--data is KEY=VALUE, not '\(text.escapingControls())'.")
         }
 
         var pairs: [String: String] {
@@ -49,28 +47,28 @@ package struct NamespaceCommand: ParsableCommand {
     }
 
     struct Create: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "create", abstract: "Register a namespace.")
+        static let info = CommandInfo(name: "create", summary: "Register a namespace.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Name
+        @Include var options: ClientOptions
+        @Include var target: Name
         @Option(
             help: .duration("How long ended runs are kept, such as 30d, 12h or forever."), transform: TimeSpan.argument)
         var retention = TimeSpan.forever
-        @Option(help: ArgumentHelp("The workflow group that gets the namespace. The default is 1.", valueName: "id"))
+        @Option(help: Help("The workflow group that gets the namespace. The default is 1.", valueName: "id"))
         var group: UInt64?
         @Option(
-            help: ArgumentHelp(
+            help: Help(
                 "Spread its workflows evenly over these groups, such as 1,2,3. The first one is its home.",
                 valueName: "ids"))
         var groups: String?
-        @OptionGroup var details: Details
-        @OptionGroup(title: "Quotas and limits, for an admin of the whole cluster") var limits: NamespaceLimitOptions
+        @Include var details: Details
+        @Include(title: "Quotas and limits, for an admin of the whole cluster") var limits: NamespaceLimitOptions
 
         func validate() throws {
             guard let groups else { return }
-            guard group == nil else { throw ValidationError("Give either --group or --groups.") }
+            guard group == nil else { throw UsageError("Give either --group or --groups.") }
             guard [GroupID](placement: groups) == nil else { return }
-            throw ValidationError(
+            throw UsageError(
                 "--groups has the numbers of up to \(HashRange.shardCountMax) different groups, such as 1,2,3, not '\(groups.escapingControls())'."
             )
         }
@@ -93,11 +91,11 @@ package struct NamespaceCommand: ParsableCommand {
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "describe", abstract: "Show a namespace with its usage and limits.")
+        static let info = CommandInfo(
+            name: "describe", summary: "Show a namespace with its usage and limits.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Name
+        @Include var options: ClientOptions
+        @Include var target: Name
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             var view = try await client.namespace(target.name)
@@ -113,9 +111,9 @@ package struct NamespaceCommand: ParsableCommand {
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "list", abstract: "List the namespaces.")
+        static let info = CommandInfo(name: "list", summary: "List the namespaces.")
 
-        @OptionGroup var options: ClientOptions
+        @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let pages = try await client.pages(next: \.nextPageToken) {
@@ -129,21 +127,21 @@ package struct NamespaceCommand: ParsableCommand {
     }
 
     struct Update: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "update",
-            abstract: "Change the retention, the details, the quotas or the limits of a namespace.",
-            discussion:
+        static let info = CommandInfo(
+            name: "update",
+            summary: "Change the retention, the details, the quotas or the limits of a namespace.",
+            details:
                 "A shorter retention deletes the runs that ended earlier: the command counts them, and asks on a terminal. A longer one brings none back."
         )
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Name
+        @Include var options: ClientOptions
+        @Include var target: Name
         @Option(
             help: .duration("How long ended runs are kept, such as 30d, 12h or forever."), transform: TimeSpan.argument)
         var retention: TimeSpan?
-        @OptionGroup var details: Details
-        @OptionGroup(title: "Quotas and limits, for an admin of the whole cluster") var limits: NamespaceLimitOptions
-        @Flag(name: .shortAndLong, help: "Do not ask before a shorter retention deletes runs.") var yes = false
+        @Include var details: Details
+        @Include(title: "Quotas and limits, for an admin of the whole cluster") var limits: NamespaceLimitOptions
+        @Flag("--yes -y", help: "Do not ask before a shorter retention deletes runs.") var yes = false
 
         private var changesDetails: Bool {
             retention != nil || !details.description.isEmpty || !details.email.isEmpty || !details.data.isEmpty
@@ -152,7 +150,7 @@ package struct NamespaceCommand: ParsableCommand {
 
         func validate() throws {
             guard !changesDetails, limits.values.isEmpty else { return }
-            throw ValidationError(
+            throw UsageError(
                 "Give what to change: --retention, --description, --email, --data, --export, or a limit such as --max-running."
             )
         }
@@ -200,11 +198,11 @@ package struct NamespaceCommand: ParsableCommand {
     }
 
     struct Deprecate: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "deprecate", abstract: "Refuse new workflows in a namespace. Running ones continue.")
+        static let info = CommandInfo(
+            name: "deprecate", summary: "Refuse new workflows in a namespace. Running ones continue.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Name
+        @Include var options: ClientOptions
+        @Include var target: Name
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await client.write(Temporal.DeprecateNamespaceRequest(namespace: target.name))
@@ -213,18 +211,18 @@ package struct NamespaceCommand: ParsableCommand {
     }
 
     struct Delete: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "delete", abstract: "Delete a namespace with all its workflows, including the running ones.")
+        static let info = CommandInfo(
+            name: "delete", summary: "Delete a namespace with all its workflows, including the running ones.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Name
+        @Include var options: ClientOptions
+        @Include var target: Name
         @Option(help: "The namespace's id, if a recovery has left two with this name.") var id: String?
-        @Flag(name: .shortAndLong, help: "Confirm the deletion. Only a backup brings the workflows back.") var yes =
+        @Flag("--yes -y", help: "Confirm the deletion. Only a backup brings the workflows back.") var yes =
             false
 
         func validate() throws {
             guard !yes else { return }
-            throw ValidationError(
+            throw UsageError(
                 "This deletes all workflows of the namespace, also running ones. Confirm it with --yes.")
         }
 

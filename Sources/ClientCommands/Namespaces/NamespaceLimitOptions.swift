@@ -1,10 +1,10 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralEngine
 import RaftoralMessages
 
 /// The flags of `namespace create` and `namespace update` that set quotas and limits.
-struct NamespaceLimitOptions: ParsableArguments {
+struct NamespaceLimitOptions: ArgumentGroup {
     @Option(help: NamespaceLimit.callsPerSecond.help, transform: NamespaceLimit.callsPerSecond.argument)
     var maxCallsPerSecond: Int64?
     @Option(help: NamespaceLimit.running.help, transform: NamespaceLimit.running.argument)
@@ -52,8 +52,8 @@ extension NamespaceLimit {
 
     private var choices: String { "\(boundsText), or \(isQuota ? "none" : "default (\(text(defaultValue)))")" }
 
-    fileprivate var help: ArgumentHelp {
-        ArgumentHelp(
+    fileprivate var help: Help {
+        Help(
             "The \(isQuota ? "quota" : "limit") for \(subject): \(choices).", valueName: countsBytes ? "size" : "n")
     }
 
@@ -62,7 +62,7 @@ extension NamespaceLimit {
         if text == "default" || isQuota && text == "none" { return 0 }
         let value = countsBytes ? ByteSize.parse(text).flatMap { Int64(exactly: $0.rounded()) } : Int64(text)
         guard let value, bounds.contains(value) else {
-            throw ValidationError("write \(countsBytes ? "a size" : "a whole number") \(choices)")
+            throw UsageError("write \(countsBytes ? "a size" : "a whole number") \(choices)")
         }
         return value
     }

@@ -1,14 +1,12 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// `raftoral search-attribute …`, by the calls of Temporal's API.
-package struct SearchAttributeCommand: ParsableCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "search-attribute", abstract: "Manage the attributes by which filters find workflows.",
+package struct SearchAttributeCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "search-attribute", summary: "Manage the attributes by which filters find workflows.",
         subcommands: [Create.self, List.self, Delete.self])
-
-    package init() {}
 
     enum Kind: String, Choice {
         case text = "Text"
@@ -33,14 +31,14 @@ package struct SearchAttributeCommand: ParsableCommand {
     }
 
     struct Create: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "create", abstract: "Register a search attribute in a namespace.",
-            discussion: "For example: raftoral search-attribute create Customer --type Keyword")
+        static let info = CommandInfo(
+            name: "create", summary: "Register a search attribute in a namespace.",
+            details: "For example: raftoral search-attribute create Customer --type Keyword")
 
-        @OptionGroup var options: ClientOptions
+        @Include var options: ClientOptions
         @Argument(help: "The attribute's name.") var name: String
         @Option(help: "The type of its values.") var type: Kind
-        @OptionGroup var scope: NamespaceOption
+        @Include var scope: NamespaceOption
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await client.write(
@@ -56,11 +54,11 @@ package struct SearchAttributeCommand: ParsableCommand {
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "list", abstract: "List the custom search attributes, and then the built-in ones.")
+        static let info = CommandInfo(
+            name: "list", summary: "List the custom search attributes, and then the built-in ones.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let all = try await client.call(Temporal.ListSearchAttributesRequest(namespace: scope.name))
@@ -75,17 +73,17 @@ package struct SearchAttributeCommand: ParsableCommand {
     }
 
     struct Delete: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "delete", abstract: "Delete a custom search attribute.", aliases: ["remove"])
+        static let info = CommandInfo(
+            name: "delete", summary: "Delete a custom search attribute.", aliases: ["remove"])
 
-        @OptionGroup var options: ClientOptions
+        @Include var options: ClientOptions
         @Argument(help: "The attribute's name.") var name: String
-        @Flag(name: .shortAndLong, help: "Confirm the deletion.") var yes = false
-        @OptionGroup var scope: NamespaceOption
+        @Flag("--yes -y", help: "Confirm the deletion.") var yes = false
+        @Include var scope: NamespaceOption
 
         func validate() throws {
             guard !yes else { return }
-            throw ValidationError(
+            throw UsageError(
                 "Filters and workflows that still use the attribute will get errors. Confirm with --yes.")
         }
 

@@ -1,28 +1,25 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralMessages
 
 /// `raftoral limit …`
-package struct LimitCommand: ParsableCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "limit", abstract: "Limit how many workflows or activities run at once.",
-        discussion: "Work over the limit is accepted, and waits in order for a free slot. Workers need no change.",
+package struct LimitCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "limit", summary: "Limit how many workflows or activities run at once.",
+        details: "Work over the limit is accepted, and waits in order for a free slot. Workers need no change.",
         subcommands: [Set.self, Remove.self, List.self])
 
-    package init() {}
-
-    struct Target: ParsableArguments {
+    struct Target: ArgumentGroup {
         @Option(help: "Limit the workflows of this type.") var type: String = ""
         @Option(help: "With --type: a separate limit for each value of this search attribute.") var per: String = ""
-        @Option(name: [.long, .customLong("queue")], help: "Limit the activities of this task queue.") var taskQueue:
-            String = ""
+        @Option("--task-queue --queue", help: "Limit the activities of this task queue.") var taskQueue: String = ""
         @Flag(help: "With --task-queue: a separate limit for each fairness key.") var perKey = false
 
         func validate() throws {
             guard type.isEmpty != taskQueue.isEmpty else {
-                throw ValidationError("Give either --type or --task-queue.")
+                throw UsageError("Give either --type or --task-queue.")
             }
             guard type.isEmpty ? per.isEmpty : !perKey else {
-                throw ValidationError("--per belongs to --type, and --per-key to --task-queue.")
+                throw UsageError("--per belongs to --type, and --per-key to --task-queue.")
             }
         }
 
@@ -32,14 +29,14 @@ package struct LimitCommand: ParsableCommand {
     }
 
     struct Set: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "set", abstract: "Set or change a limit.",
-            discussion: "One import for each customer: raftoral limit set 1 --type Import --per Customer")
+        static let info = CommandInfo(
+            name: "set", summary: "Set or change a limit.",
+            details: "One import for each customer: raftoral limit set 1 --type Import --per Customer")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
         @Argument(help: "How many may run at once. With 0, nothing new starts.") var count: UInt32
-        @OptionGroup var target: Target
+        @Include var target: Target
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let limit = target.limit(count: count)
@@ -49,12 +46,12 @@ package struct LimitCommand: ParsableCommand {
     }
 
     struct Remove: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "remove", abstract: "Remove a limit. The work that waits for a slot starts.")
+        static let info = CommandInfo(
+            name: "remove", summary: "Remove a limit. The work that waits for a slot starts.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
+        @Include var target: Target
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let limit = target.limit()
@@ -64,11 +61,11 @@ package struct LimitCommand: ParsableCommand {
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "list", abstract: "List the limits, with the counts of running and waiting work.")
+        static let info = CommandInfo(
+            name: "list", summary: "List the limits, with the counts of running and waiting work.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let limits = try await client.call(ListLimitsRequest(namespace: scope.namespace)).limits

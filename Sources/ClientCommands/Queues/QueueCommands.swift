@@ -1,25 +1,23 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// `raftoral queue …`, by the calls of Temporal's API.
-package struct QueueCommand: ParsableCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "queue", abstract: "List task queues, and set their rate limits and weights.",
+package struct QueueCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "queue", summary: "List task queues, and set their rate limits and weights.",
         subcommands: [List.self, Describe.self, Configure.self], aliases: ["task-queue"])
 
-    package init() {}
-
-    struct Target: ParsableArguments {
+    struct Target: ArgumentGroup {
         @Argument(help: "The task queue's name.") var name: String
         @Flag(help: "Use the queue's workflow tasks instead of its activity tasks.") var workflows = false
-        @OptionGroup var scope: NamespaceOption
+        @Include var scope: NamespaceOption
 
         var type: Temporal.TaskQueueType { workflows ? .workflow : .activity }
     }
 
     /// Tasks each second, or none.
-    struct Rate: ExpressibleByArgument {
+    struct Rate: ArgumentValue {
         let update: Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate
 
         init?(argument: String) {
@@ -30,11 +28,11 @@ package struct QueueCommand: ParsableCommand {
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "describe", abstract: "Show the backlog, the workers and the settings.")
+        static let info = CommandInfo(
+            name: "describe", summary: "Show the backlog, the workers and the settings.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await client.show(target)
@@ -49,12 +47,12 @@ package struct QueueCommand: ParsableCommand {
     }
 
     struct Configure: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "configure",
-            abstract: "Set the rate limits of a task queue, and the weights of its fairness keys.")
+        static let info = CommandInfo(
+            name: "configure",
+            summary: "Set the rate limits of a task queue, and the weights of its fairness keys.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
         @Option(help: "The maximum number of activities per second, or none. 0 stops the queue.") var rate: Rate?
         @Option(help: "The rate limit of each fairness key, multiplied by its weight.") var keyRate: Rate?
         @Option(help: "The weight of a fairness key: KEY=WEIGHT, or KEY=none. May be repeated.") var weight: [String] =
@@ -69,10 +67,10 @@ package struct QueueCommand: ParsableCommand {
 
         func validate() throws {
             if rate == nil, keyRate == nil, weight.isEmpty {
-                throw ValidationError("Give what to change: --rate, --key-rate or --weight.")
+                throw UsageError("Give what to change: --rate, --key-rate or --weight.")
             }
             guard let wrong = weights.first(where: { $0.value != "none" && Float($0.value) == nil }) else { return }
-            throw ValidationError("--weight is KEY=NUMBER or KEY=none: '\(wrong.key.escapingControls())' has neither.")
+            throw UsageError("--weight is KEY=NUMBER or KEY=none: '\(wrong.key.escapingControls())' has neither.")
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {

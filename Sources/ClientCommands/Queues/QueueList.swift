@@ -1,14 +1,14 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralMessages
 
 extension QueueCommand {
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "list", abstract: "List the task queues with their backlogs, workers and problems.",
-            discussion: "A task queue has one row for its workflow tasks and one for its activity tasks.")
+        static let info = CommandInfo(
+            name: "list", summary: "List the task queues with their backlogs, workers and problems.",
+            details: "A task queue has one row for its workflow tasks and one for its activity tasks.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let answer = try await client.call(ListQueuesRequest(namespace: scope.namespace))

@@ -1,23 +1,21 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// `raftoral worker …`, by the calls of Temporal's API.
-package struct WorkerCommand: ParsableCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "worker", abstract: "List workers.", subcommands: [List.self])
-
-    package init() {}
+package struct WorkerCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "worker", summary: "List workers.", subcommands: [List.self])
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "list", abstract: "List the workers that send heartbeats, with their hosts and versions.",
-            discussion:
+        static let info = CommandInfo(
+            name: "list", summary: "List the workers that send heartbeats, with their hosts and versions.",
+            details:
                 "Older SDKs send no worker heartbeats. 'raftoral queue describe' shows all workers that poll a queue.")
 
-        @OptionGroup var options: ClientOptions
-        @Option(name: .shortAndLong, help: "A filter, such as \"TaskQueue = 'orders'\".") var query: String = ""
-        @OptionGroup var scope: NamespaceOption
+        @Include var options: ClientOptions
+        @Option("--query -q", help: "A filter, such as \"TaskQueue = 'orders'\".") var query: String = ""
+        @Include var scope: NamespaceOption
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let pages = try await client.pages(next: \.nextPageToken) {

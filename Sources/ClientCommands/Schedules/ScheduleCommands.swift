@@ -1,31 +1,29 @@
-import ArgumentParser
 import FoundationEssentials
+import RaftoralArguments
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// `raftoral schedule …`, by the calls of Temporal's API.
-package struct ScheduleCommand: ParsableCommand {
-    package static let configuration = CommandConfiguration(
-        commandName: "schedule", abstract: "Start workflows at set times.",
+package struct ScheduleCommand: NamedCommand {
+    package static let info = CommandInfo(
+        name: "schedule", summary: "Start workflows at set times.",
         subcommands: [
             Create.self, Update.self, List.self, Describe.self, Pause.self, Unpause.self, Trigger.self, Backfill.self,
             Delete.self,
         ])
 
-    package init() {}
-
-    struct Target: ParsableArguments {
+    struct Target: ArgumentGroup {
         @Argument(help: "The schedule's id.") var id: String
-        @OptionGroup var scope: NamespaceOption
+        @Include var scope: NamespaceOption
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "list", abstract: "List the schedules, the newest first.")
+        static let info = CommandInfo(
+            name: "list", summary: "List the schedules, the newest first.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
-        @Option(name: .shortAndLong, help: "A filter, such as \"ScheduleId STARTS_WITH 'report'\".") var query: String =
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
+        @Option("--query -q", help: "A filter, such as \"ScheduleId STARTS_WITH 'report'\".") var query: String =
             ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -40,11 +38,11 @@ package struct ScheduleCommand: ParsableCommand {
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "describe", abstract: "Show a schedule, with its last and next actions.")
+        static let info = CommandInfo(
+            name: "describe", summary: "Show a schedule, with its last and next actions.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let view = try await client.schedule(target)
@@ -54,11 +52,11 @@ package struct ScheduleCommand: ParsableCommand {
     }
 
     struct Pause: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "pause", abstract: "Pause a schedule. Runs that fall due during the pause are skipped.")
+        static let info = CommandInfo(
+            name: "pause", summary: "Pause a schedule. Runs that fall due during the pause are skipped.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
         @Option(help: "The reason. It replaces the schedule's notes.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -67,11 +65,11 @@ package struct ScheduleCommand: ParsableCommand {
     }
 
     struct Unpause: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "unpause", abstract: "Resume a paused schedule.", aliases: ["resume"])
+        static let info = CommandInfo(
+            name: "unpause", summary: "Resume a paused schedule.", aliases: ["resume"])
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
         @Option(help: "The reason. It replaces the schedule's notes.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -81,11 +79,11 @@ package struct ScheduleCommand: ParsableCommand {
     }
 
     struct Trigger: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "trigger", abstract: "Start one run now, even if the schedule is paused.")
+        static let info = CommandInfo(
+            name: "trigger", summary: "Start one run now, even if the schedule is paused.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
         @Option(help: "The overlap policy of this run, instead of the schedule's.") var overlap: Overlap?
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -95,17 +93,17 @@ package struct ScheduleCommand: ParsableCommand {
     }
 
     struct Backfill: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "backfill", abstract: "Start a run for each scheduled time in a range, including both ends.")
+        static let info = CommandInfo(
+            name: "backfill", summary: "Start a run for each scheduled time in a range, including both ends.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
         @Option(
-            name: [.long, .customLong("start-time")], help: .time("The start: \(PastTime.forms)."),
+            "--from --start-time", help: .time("The start: \(PastTime.forms)."),
             transform: PastTime.argument)
         var from: PastTime
         @Option(
-            name: [.long, .customLong("end-time")], help: .time("The end, in the same form, or now."),
+            "--to --end-time", help: .time("The end, in the same form, or now."),
             transform: PastTime.argument)
         var to: PastTime
         @Option(help: "What to do if the previous run is still open.") var overlap = Overlap.bufferAll
@@ -120,11 +118,11 @@ package struct ScheduleCommand: ParsableCommand {
     }
 
     struct Delete: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "delete", abstract: "Delete a schedule. Its workflows are not affected.")
+        static let info = CommandInfo(
+            name: "delete", summary: "Delete a schedule. Its workflows are not affected.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
+        @Include var options: ClientOptions
+        @Include var target: Target
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             _ = try await client.schedule(target)

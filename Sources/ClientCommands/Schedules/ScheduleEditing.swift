@@ -1,27 +1,27 @@
-import ArgumentParser
 import FoundationEssentials
+import RaftoralArguments
 import RaftoralEngine
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 extension ScheduleCommand {
     struct Create: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "create", abstract: "Create a schedule.",
-            discussion: """
+        static let info = CommandInfo(
+            name: "create", summary: "Create a schedule.",
+            details: """
                 Without --cron or --every, it starts a run only when it is triggered.
                   raftoral schedule create report --type Report --task-queue jobs --every 12h
                 """)
 
-        @OptionGroup var options: ClientOptions
+        @Include var options: ClientOptions
         @Option(help: "The type of the workflow to start.") var type: String
         @Option(help: "The task queue of a Temporal workflow. Leave it out for a Swift workflow.") var taskQueue:
             String?
-        @OptionGroup var input: InputOptions
-        @OptionGroup var times: ScheduleOptions
+        @Include var input: InputOptions
+        @Include var times: ScheduleOptions
         @Flag(help: "Create the schedule paused.") var paused = false
-        @OptionGroup(title: "Options of each run") var workflow: ScheduledWorkflowOptions
-        @OptionGroup var target: Target
+        @Include(title: "Options of each run") var workflow: ScheduledWorkflowOptions
+        @Include var target: Target
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             var action = Temporal.NewWorkflowExecutionInfo(
@@ -41,29 +41,29 @@ extension ScheduleCommand {
     }
 
     struct Update: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "update", abstract: "Change a schedule. Everything that you do not name stays as it is.",
-            discussion: """
+        static let info = CommandInfo(
+            name: "update", summary: "Change a schedule. Everything that you do not name stays as it is.",
+            details: """
                 --cron and --every replace all calendars and intervals. --memo and --search-attribute keep the other keys.
                   raftoral schedule update report --cron '30 6 * * *' --clear end-time
                 """)
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var times: ScheduleOptions
+        @Include var options: ClientOptions
+        @Include var times: ScheduleOptions
         @Option(help: "The type of the workflow to start.") var type: String?
         @Option(help: "The task queue of the workflow.") var taskQueue: String?
-        @OptionGroup var input: InputOptions
+        @Include var input: InputOptions
         @Option(
-            help: ArgumentHelp("Remove a setting before the other flags apply. May be repeated.", valueName: "name"))
+            help: Help("Remove a setting before the other flags apply. May be repeated.", valueName: "name"))
         var clear: [SchedulePart] = []
-        @OptionGroup(title: "Options of each run") var workflow: ScheduledWorkflowOptions
-        @OptionGroup var target: Target
+        @Include(title: "Options of each run") var workflow: ScheduledWorkflowOptions
+        @Include var target: Target
 
         func validate() throws {
             if times.isGiven || input.isGiven || workflow.isGiven || type != nil || taskQueue != nil || !clear.isEmpty {
                 return
             }
-            throw ValidationError("Give what to change, such as --cron, --every, --input or --clear.")
+            throw UsageError("Give what to change, such as --cron, --every, --input or --clear.")
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {

@@ -1,12 +1,12 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// The flags of `schedule create` and `schedule update` that say when a schedule starts workflows.
-struct ScheduleOptions: ParsableArguments {
+struct ScheduleOptions: ArgumentGroup {
     @Option(help: "A cron expression, such as '0 6 * * MON'. May be repeated.") var cron: [String] = []
     @Option(
-        name: [.long, .customLong("interval")],
+        "--every --interval",
         help: .duration(
             "An interval, such as 12h. 1h/15m is 15 minutes past every hour. Repeat --interval for several."),
         transform: ScheduleOptions.interval)
@@ -19,14 +19,14 @@ struct ScheduleOptions: ParsableArguments {
     var startTime: Temporal.Timestamp?
     @Option(help: .time("Start no run after this time."), transform: Temporal.Timestamp.argument)
     var endTime: Temporal.Timestamp?
-    @Option(help: ArgumentHelp("Stop after this many more runs. Triggers and backfills do not count.", valueName: "n"))
+    @Option(help: Help("Stop after this many more runs. Triggers and backfills do not count.", valueName: "n"))
     var remainingActions: UInt32?
     @Option(help: "What to do if the previous run is still open. A new schedule skips.") var overlap: Overlap?
     @Option(
         help: .duration("Drop runs that an outage delays by more than this. A new schedule has 365d."),
         transform: TimeSpan.argument)
     var catchUpWindow: TimeSpan?
-    @Flag(inversion: .prefixedNo, help: "Pause the schedule when a run fails or times out.") var pauseOnFailure: Bool?
+    @Flag(help: "Pause the schedule when a run fails or times out.") var pauseOnFailure: Bool?
     @Option(help: "A note that is shown with the schedule.") var notes: String?
 
     private var hasTimes: Bool { !cron.isEmpty || !every.isEmpty }

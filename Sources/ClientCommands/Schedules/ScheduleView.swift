@@ -1,5 +1,5 @@
-import ArgumentParser
 import FoundationEssentials
+import RaftoralArguments
 import RaftoralBase
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages

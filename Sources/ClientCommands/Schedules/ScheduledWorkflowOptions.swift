@@ -1,13 +1,13 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralEngine
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// The options of the runs that a schedule starts.
-struct ScheduledWorkflowOptions: ParsableArguments {
+struct ScheduledWorkflowOptions: ArgumentGroup {
     @Option(help: "The prefix of the workflow ids. A new schedule uses its own id.") var workflowID: String?
-    @OptionGroup var run: WorkflowRunOptions
+    @Include var run: WorkflowRunOptions
 
     var isGiven: Bool { workflowID != nil || run.isGiven }
 

@@ -1,5 +1,5 @@
-import ArgumentParser
 import Glibc
+import RaftoralArguments
 import RaftoralBase
 import RaftoralReactor
 import RaftoralStorage
@@ -8,38 +8,38 @@ import RaftoralTransfer
 package struct ExportCommand: ClientCommand {
     enum Format: String, Choice { case histories, lines }
 
-    package static let configuration = CommandConfiguration(
-        commandName: "export", abstract: "Write workflows to JSON files, or move them to another cluster.",
-        discussion: """
+    package static let info = CommandInfo(
+        name: "export", summary: "Write workflows to JSON files, or move them to another cluster.",
+        details: """
             Without --move it only reads. 'raftoral import --from PATH' reads what it writes. Running Swift workflows cannot \
             be exported.
             """)
-    @OptionGroup package var options: ClientOptions
-    @OptionGroup var namespace: NamespaceOption
-    @Option(help: "The folder or the file to write, or - for standard output.", completion: .file()) var out: String?
+    @Include package var options: ClientOptions
+    @Include var namespace: NamespaceOption
+    @Option(help: "The folder or the file to write, or - for standard output.", completion: .file) var out: String?
     @Option(help: "histories: a folder for replayers. lines: one run a line. (default: lines for - and *.jsonl)")
     var format: Format?
-    @Option(name: .shortAndLong, help: "Only the runs that match this filter.") var query = ""
+    @Option("--query -q", help: "Only the runs that match this filter.") var query = ""
     @Flag(help: "Hold the running runs and pause the schedules first, so that another cluster can continue them.")
     var move = false
     @Flag(help: "With --move: also hold runs of which a worker has a task.") var force = false
     @Option(help: "The export of a move, after its import. Its held runs are deleted here.") var finish: String?
     @Flag(help: "Let the runs that --move with this query holds continue here.") var undo = false
-    @Flag(name: .shortAndLong, help: "With --finish and --undo: do not ask.") var yes = false
+    @Flag("--yes -y", help: "With --finish and --undo: do not ask.") var yes = false
 
     package init() {}
 
     package func validate() throws {
         guard [out != nil, finish != nil, undo].count(where: { $0 }) == 1, out != "" else {
-            throw ValidationError("Give one of --out PATH, --finish PATH and --undo.")
+            throw UsageError("Give one of --out PATH, --finish PATH and --undo.")
         }
-        guard !move || out != nil else { throw ValidationError("--move needs --out.") }
+        guard !move || out != nil else { throw UsageError("--move needs --out.") }
         guard finish == nil || query.isEmpty else {
-            throw ValidationError("--finish takes no --query: its file names the runs.")
+            throw UsageError("--finish takes no --query: its file names the runs.")
         }
-        guard !force || move else { throw ValidationError("--force needs --move.") }
+        guard !force || move else { throw UsageError("--force needs --move.") }
         guard out != "-" || format != .histories else {
-            throw ValidationError("--format histories needs a folder as --out.")
+            throw UsageError("--format histories needs a folder as --out.")
         }
     }
 

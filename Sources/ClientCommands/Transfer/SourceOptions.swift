@@ -1,12 +1,12 @@
-import ArgumentParser
 import FoundationEssentials
 import RaftoralAccess
+import RaftoralArguments
 import RaftoralBase
 import RaftoralTransfer
 
 /// How `raftoral import` reaches Temporal. None of it concerns the cluster at `--address`.
-package struct SourceOptions: ParsableArguments {
-    package static let keyVariable = "RAFTORAL_FROM_API_KEY"
+package struct SourceOptions: ArgumentGroup {
+    private static let keyVariable = SettingsEnvironment.sourceKeyVariable
 
     @Option(help: "The name of the namespace on the source. Default: that of --namespace.")
     package var fromNamespace: String?
@@ -14,17 +14,17 @@ package struct SourceOptions: ParsableArguments {
     @Flag(help: "Use TLS to the source. Implied by an API key and by the other --from-tls flags.")
     var fromTls = false
 
-    @Option(help: "PEM file of the CAs of the source. Default: the system's CAs.", completion: .file()) var fromTlsCA:
+    @Option(help: "PEM file of the CAs of the source. Default: the system's CAs.", completion: .file) var fromTlsCA:
         String?
-    @Option(help: "PEM file of the client certificate for the source.", completion: .file()) var fromTlsCert: String?
-    @Option(help: "PEM file of the key of --from-tls-cert.", completion: .file()) var fromTlsKey: String?
+    @Option(help: "PEM file of the client certificate for the source.", completion: .file) var fromTlsCert: String?
+    @Option(help: "PEM file of the key of --from-tls-cert.", completion: .file) var fromTlsKey: String?
 
     @Option(help: "The name that the certificate of the source must have. Default: the host of --from.")
     var fromTlsServerName: String?
 
     @Option(
         help: "File whose first line is the source's API key. Default: RAFTORAL_FROM_API_KEY in the environment.",
-        completion: .file())
+        completion: .file)
     var fromApiKeyFile: String?
 
     @Option(help: "The maximum number of calls per second to the source. The rate falls while the source throttles.")
@@ -34,10 +34,10 @@ package struct SourceOptions: ParsableArguments {
 
     package func validate() throws {
         guard (1...1_000_000).contains(fromRate) else {
-            throw ValidationError("--from-rate is from 1 to 1000000 calls a second.")
+            throw UsageError("--from-rate is from 1 to 1000000 calls a second.")
         }
         guard (fromTlsCert == nil) == (fromTlsKey == nil) else {
-            throw ValidationError("--from-tls-cert and --from-tls-key need each other.")
+            throw UsageError("--from-tls-cert and --from-tls-key need each other.")
         }
     }
 

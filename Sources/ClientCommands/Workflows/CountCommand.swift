@@ -1,18 +1,18 @@
-import ArgumentParser
 import FoundationEssentials
+import RaftoralArguments
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 extension WorkflowCommands {
     struct Count: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "count", abstract: "Count the runs of workflows.",
-            discussion:
+        static let info = CommandInfo(
+            name: "count", summary: "Count the runs of workflows.",
+            details:
                 "For example: raftoral workflow count --query \"WorkflowType = 'order' GROUP BY ExecutionStatus\"")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
-        @Option(name: .shortAndLong, help: "Only runs that match this list filter of Temporal.") var query: String = ""
+        @Include var options: ClientOptions
+        @Include var scope: NamespaceOption
+        @Option("--query -q", help: "Only runs that match this list filter of Temporal.") var query: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let answer = try await client.call(

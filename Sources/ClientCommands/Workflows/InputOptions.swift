@@ -1,18 +1,18 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralEngine
 import RaftoralTemporalMessages
 
 /// The arguments of a workflow, activity, signal, query or update.
-struct InputOptions: ParsableArguments {
+struct InputOptions: ArgumentGroup {
     // A value may begin with a minus sign.
     @Option(
-        name: [.long, .customLong("value"), .customLong("arg")], parsing: .unconditionalSingleValue,
-        help: ArgumentHelp("An argument, as JSON. Repeat --arg for several.", valueName: "json"))
+        "--input --value --arg", allowsDash: true,
+        help: Help("An argument, as JSON. Repeat --arg for several.", valueName: "json"))
     var input: [String] = []
 
     @Option(
-        help: .file("A file with one argument, as JSON; - for standard input."), completion: .file())
+        help: .file("A file with one argument, as JSON; - for standard input."), completion: .file)
     var inputFile: [String] = []
 
     var count: Int { input.count + inputFile.count }
@@ -20,10 +20,10 @@ struct InputOptions: ParsableArguments {
 
     func validate() throws {
         guard input.isEmpty || inputFile.isEmpty else {
-            throw ValidationError("Give --input or --input-file, not both.")
+            throw UsageError("Give --input or --input-file, not both.")
         }
         guard inputFile.count(where: { $0 == "-" }) <= 1 else {
-            throw ValidationError("Only one --input-file can be standard input.")
+            throw UsageError("Only one --input-file can be standard input.")
         }
         for text in input { _ = try WorkflowInput.argument(text) }
     }
@@ -47,14 +47,14 @@ struct NamedValue: Sendable {
     /// A value that does not look like JSON is a string, so that `customer=Ada` needs no quotes.
     static func argument(_ text: String) throws -> NamedValue {
         guard let sign = text.firstIndex(of: "="), sign != text.startIndex else {
-            throw ValidationError("write NAME=VALUE, such as customer=Ada or total=12")
+            throw UsageError("write NAME=VALUE, such as customer=Ada or total=12")
         }
         let (name, value) = (String(text[..<sign]), String(text[text.index(after: sign)...]))
         do throws(JSONText.Malformed) {
             return NamedValue(name: name, payload: .plain(json: Array(try JSONText(value).text.utf8)))
         } catch {
             if let first = value.first, "{[\"".contains(first) {
-                throw ValidationError("the value is not JSON: \(error)")
+                throw UsageError("the value is not JSON: \(error)")
             }
             return NamedValue(name: name, payload: .plain(text: value))
         }

@@ -1,8 +1,8 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralTemporalMessages
 
 /// The retry policy of a workflow or an activity.
-struct RetryOptions: ParsableArguments {
+struct RetryOptions: ArgumentGroup {
     @Option(help: "The maximum number of attempts; 0 for no limit.") var attempts: Int32?
     @Option(help: .duration("The wait before the second attempt."), transform: TimeSpan.precise)
     var retryInterval: TimeSpan?
@@ -12,7 +12,7 @@ struct RetryOptions: ParsableArguments {
 
     func validate() throws {
         if let retryBackoff, !retryBackoff.isFinite || retryBackoff < 1 {
-            throw ValidationError("--retry-backoff must be at least 1.")
+            throw UsageError("--retry-backoff must be at least 1.")
         }
     }
 
@@ -37,7 +37,7 @@ struct RetryOptions: ParsableArguments {
 }
 
 /// The order of tasks in their queue.
-struct PriorityOptions: ParsableArguments {
+struct PriorityOptions: ArgumentGroup {
     @Option(help: "From 1 (first) to 5 (last). Tasks without a priority have 3.") var priority: Int32?
     @Option(help: "The tenant or group that gets a fair share of the task queue.") var fairnessKey: String?
     @Option(help: "The relative size of that share.") var fairnessWeight: Float?

@@ -1,10 +1,10 @@
-import ArgumentParser
+import RaftoralArguments
 
 /// The run of a workflow that a command is about.
-struct RunTarget: ParsableArguments {
-    @OptionGroup var scope: NamespaceOption
+struct RunTarget: ArgumentGroup {
+    @Include var scope: NamespaceOption
     @Argument(help: "The workflow's id.") var id: String
-    @Option(name: .run, help: "The run's id. Default: the newest run.") var run: String?
+    @Option("--run --run-id", help: "The run's id. Default: the newest run.") var run: String?
 
     var namespace: String { scope.namespace }
 

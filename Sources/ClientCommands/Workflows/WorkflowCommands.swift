@@ -1,21 +1,21 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralMessages
 
 /// `raftoral workflow …`
 package enum WorkflowCommands {
-    package static let all: [any ParsableCommand.Type] = [
+    package static let all: [any NamedCommand.Type] = [
         Start.self, Result.self, Describe.self, History.self, List.self, Count.self, Signal.self, Query.self,
         Stack.self, Update.self, Reset.self, Cancel.self, Terminate.self,
         Pause.self, Unpause.self, Delete.self,
     ]
 
     struct Result: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "result", abstract: "Wait for the end of a workflow and print its result.")
+        static let info = CommandInfo(
+            name: "result", summary: "Wait for the end of a workflow and print its result.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: RunTarget
+        @Include var options: ClientOptions
+        @Include var target: RunTarget
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let names =

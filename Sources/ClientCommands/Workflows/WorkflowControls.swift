@@ -1,17 +1,17 @@
-import ArgumentParser
 import FoundationEssentials
+import RaftoralArguments
 import RaftoralBase
 import RaftoralMessages
 import RaftoralTemporalMessages
 
 extension WorkflowCommands {
     struct Cancel: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "cancel", abstract: "Ask a running workflow to end.",
-            discussion: "Its code may undo finished steps first. To end it at once: raftoral workflow terminate.")
+        static let info = CommandInfo(
+            name: "cancel", summary: "Ask a running workflow to end.",
+            details: "Its code may undo finished steps first. To end it at once: raftoral workflow terminate.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: RunTarget
+        @Include var options: ClientOptions
+        @Include var target: RunTarget
         @Option(help: "Stored with the run.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -25,14 +25,14 @@ extension WorkflowCommands {
     }
 
     struct Terminate: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "terminate", abstract: "End a running workflow at once, on whichever node executes it.",
-            discussion: """
+        static let info = CommandInfo(
+            name: "terminate", summary: "End a running workflow at once, on whichever node executes it.",
+            details: """
                 Its steps are not undone, and its id can be used again. A workflow that has ended stays as it is.
                 """)
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: RunTarget
+        @Include var options: ClientOptions
+        @Include var target: RunTarget
         @Option(help: "Stored with the run, as its failure.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -49,12 +49,12 @@ extension WorkflowCommands {
     }
 
     struct Pause: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "pause", abstract: "Pause a workflow, so that workers get no new tasks for it.",
-            discussion: "Running tasks can finish. Signals and timers are recorded for later.")
+        static let info = CommandInfo(
+            name: "pause", summary: "Pause a workflow, so that workers get no new tasks for it.",
+            details: "Running tasks can finish. Signals and timers are recorded for later.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: RunTarget
+        @Include var options: ClientOptions
+        @Include var target: RunTarget
         @Option(help: "The reason, which is stored in the history.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -68,11 +68,11 @@ extension WorkflowCommands {
     }
 
     struct Unpause: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "unpause", abstract: "Resume a paused workflow.", aliases: ["resume"])
+        static let info = CommandInfo(
+            name: "unpause", summary: "Resume a paused workflow.", aliases: ["resume"])
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: RunTarget
+        @Include var options: ClientOptions
+        @Include var target: RunTarget
         @Option(help: "The reason, which is stored in the history.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -86,12 +86,12 @@ extension WorkflowCommands {
     }
 
     struct Delete: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "delete", abstract: "Remove a run of a workflow with its history.",
-            discussion: "A run that has not ended is terminated first. Other runs of the same id stay.")
+        static let info = CommandInfo(
+            name: "delete", summary: "Remove a run of a workflow with its history.",
+            details: "A run that has not ended is terminated first. Other runs of the same id stay.")
 
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: RunTarget
+        @Include var options: ClientOptions
+        @Include var target: RunTarget
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let run = try await client.resolve(target.run, of: target.id, in: target.namespace)

@@ -1,4 +1,4 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralMessages
 import RaftoralOperatorMessages
@@ -6,11 +6,11 @@ import RaftoralTemporalMessages
 
 extension WorkflowCommands {
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "describe", abstract: "Show a workflow, its steps, and why it waits or has failed.")
+        static let info = CommandInfo(
+            name: "describe", summary: "Show a workflow, its steps, and why it waits or has failed.")
 
-        @OptionGroup var target: RunTarget
-        @OptionGroup var options: ClientOptions
+        @Include var target: RunTarget
+        @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let answer = try await client.describe(target.run, of: target.id, in: target.namespace)

@@ -1,21 +1,21 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 extension WorkflowCommands {
     struct History: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "history", abstract: "Show the events of a workflow.",
-            discussion: """
+        static let info = CommandInfo(
+            name: "history", summary: "Show the events of a workflow.",
+            details: """
                 The table shortens long values. --output json prints the complete history in the format that the replayers \
                 of Temporal's SDKs read. Together with --follow, it prints one event per line instead.
                 """, aliases: ["show"])
 
-        @OptionGroup var target: RunTarget
-        @Flag(name: .shortAndLong, help: "Print new events until the workflow ends, including those of its next runs.")
+        @Include var target: RunTarget
+        @Flag("--follow -f", help: "Print new events until the workflow ends, including those of its next runs.")
         var follow = false
-        @OptionGroup var options: ClientOptions
+        @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             if follow { return try await followRuns(client) }

@@ -1,6 +1,6 @@
-import ArgumentParser
 import Glibc
 import RaftoralAccess
+import RaftoralArguments
 import RaftoralBase
 import RaftoralReactor
 
@@ -12,7 +12,7 @@ enum WorkflowInput {
         } catch {
             let shown = text.count > 200 ? text.prefix(200) + "…" : text[...]
             let hint = text.first?.isLetter == true ? "\n  • A string needs double quotes: --input '\"text\"'" : ""
-            throw ValidationError("--input is not JSON: \(String(shown).escapingControls())\n  • \(error)\(hint)")
+            throw UsageError("--input is not JSON: \(String(shown).escapingControls())\n  • \(error)\(hint)")
         }
     }
 

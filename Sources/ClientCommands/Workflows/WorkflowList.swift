@@ -1,15 +1,15 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralMessages
 
 extension WorkflowCommands {
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "list", abstract: "List workflows, newest first.")
+        static let info = CommandInfo(name: "list", summary: "List workflows, newest first.")
 
         @Argument(help: "A part of a workflow id, or the start of a run id.") var search: String?
         @Option(help: "Only this type.") var type: String = ""
         @Option(help: "Only this status.") var status: StatusFilter?
-        @Option(name: .shortAndLong, help: "Only runs that match this list filter. Running ones come first.")
+        @Option("--query -q", help: "Only runs that match this list filter. Running ones come first.")
         var query: String = ""
         @Flag(help: "Only runs that are stuck.") var stuck = false
         @Option(
@@ -17,8 +17,8 @@ extension WorkflowCommands {
         var since: PastTime?
         @Option(help: "The number of workflows on a page, up to 1000.") var limit: UInt32 = 100
         @Option(help: "The token that the previous page printed.") var page: String = ""
-        @OptionGroup var scope: NamespaceOption
-        @OptionGroup var options: ClientOptions
+        @Include var scope: NamespaceOption
+        @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let answer = try await client.call(
@@ -87,7 +87,7 @@ extension WorkflowCommands {
 }
 
 /// A value of `--status`. Raftoral's own API counts paused runs as running and continued ones as completed, so those need a filter.
-struct StatusFilter: ExpressibleByArgument {
+struct StatusFilter: ArgumentValue {
     private(set) var status: WorkflowStatus?
     private(set) var query = ""
 
@@ -102,6 +102,5 @@ struct StatusFilter: ExpressibleByArgument {
         }
     }
 
-    static var allValueStrings: [String] { WorkflowStatus.allCases.map { "\($0)" } + ["paused", "continuedAsNew"] }
-    static var defaultCompletionKind: CompletionKind { .list(allValueStrings) }
+    static var choices: [String] { WorkflowStatus.allCases.map { "\($0)" } + ["paused", "continuedAsNew"] }
 }

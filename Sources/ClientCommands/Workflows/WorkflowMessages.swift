@@ -1,20 +1,20 @@
-import ArgumentParser
 import FoundationEssentials
+import RaftoralArguments
 import RaftoralBase
 import RaftoralMessages
 import RaftoralTemporalMessages
 
 extension WorkflowCommands {
     struct Signal: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "signal", abstract: "Send a signal to a running workflow.",
-            discussion: "For example: raftoral workflow signal order-17 approve --input '\"Ada\"'")
+        static let info = CommandInfo(
+            name: "signal", summary: "Send a signal to a running workflow.",
+            details: "For example: raftoral workflow signal order-17 approve --input '\"Ada\"'")
 
-        @OptionGroup var target: RunTarget
+        @Include var target: RunTarget
         @Argument(help: "The signal's name.") var name: String
-        @OptionGroup var arguments: InputOptions
+        @Include var arguments: InputOptions
         @Option(help: "An id for this signal. Repeating it has no effect.") var requestID: String = ""
-        @OptionGroup var options: ClientOptions
+        @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let requestID = requestID.isEmpty ? UUID().uuidString : requestID
@@ -37,14 +37,14 @@ extension WorkflowCommands {
     }
 
     struct Query: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "query", abstract: "Query a workflow and print the result.",
-            discussion: "A worker runs the query handler. A Swift workflow returns the value that it has published.")
+        static let info = CommandInfo(
+            name: "query", summary: "Query a workflow and print the result.",
+            details: "A worker runs the query handler. A Swift workflow returns the value that it has published.")
 
-        @OptionGroup var target: RunTarget
+        @Include var target: RunTarget
         @Argument(help: "The query's name.") var name: String
-        @OptionGroup var arguments: InputOptions
-        @OptionGroup var options: ClientOptions
+        @Include var arguments: InputOptions
+        @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             if arguments.isGiven { try await client.refuseSwift(target, "its queries take no argument") }
@@ -54,11 +54,11 @@ extension WorkflowCommands {
     }
 
     struct Stack: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "stack", abstract: "Show the stack trace of a workflow's code.")
+        static let info = CommandInfo(
+            name: "stack", summary: "Show the stack trace of a workflow's code.")
 
-        @OptionGroup var target: RunTarget
-        @OptionGroup var options: ClientOptions
+        @Include var target: RunTarget
+        @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await client.refuseSwift(target, "it has no stack trace. 'raftoral workflow describe' shows its steps")
@@ -70,16 +70,16 @@ extension WorkflowCommands {
     }
 
     struct Update: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "update", abstract: "Send an update to a running workflow and print the result.",
-            discussion: "For example: raftoral workflow update order-17 set_quantity --input 3")
+        static let info = CommandInfo(
+            name: "update", summary: "Send an update to a running workflow and print the result.",
+            details: "For example: raftoral workflow update order-17 set_quantity --input 3")
 
-        @OptionGroup var target: RunTarget
+        @Include var target: RunTarget
         @Argument(help: "The update's name.") var name: String
-        @OptionGroup var arguments: InputOptions
+        @Include var arguments: InputOptions
         @Option(help: "An id for this update. Repeating it returns the first result.") var updateID: String = ""
         @Flag(help: "Return as soon as the workflow has accepted the update.") var noWait = false
-        @OptionGroup var options: ClientOptions
+        @Include var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             if arguments.count > 1 { try await client.refuseSwift(target, "its updates take one argument") }

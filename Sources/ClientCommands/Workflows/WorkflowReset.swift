@@ -1,15 +1,15 @@
-import ArgumentParser
 import FoundationEssentials
 import Glibc
+import RaftoralArguments
 import RaftoralBase
 import RaftoralMessages
 import RaftoralTemporalMessages
 
 extension WorkflowCommands {
     struct Reset: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "reset", abstract: "Retry a workflow from its failed step, or from another point.",
-            discussion: """
+        static let info = CommandInfo(
+            name: "reset", summary: "Retry a workflow from its failed step, or from another point.",
+            details: """
                 By default, a new run continues from just before the failed step, or before the event that a non-determinism \
                 error names. The command first shows what will run again. If the workflow is running, that run is terminated.
                 """, aliases: ["retry"])
@@ -22,10 +22,10 @@ extension WorkflowCommands {
 
         enum Message: String, Choice { case signals, updates }
 
-        @OptionGroup var target: RunTarget
+        @Include var target: RunTarget
         @Option(help: "The reset point.") var to = Point.failedStep
         @Option(
-            name: [.long, .customLong("event-id")],
+            "--event --event-id",
             help: "Reset to this event: the end of a workflow task, or a Swift step.")
         var event: Int64?
         @Flag(help: "Retry from the failed step even if completed steps must run again.") var allowRepeats = false
@@ -33,17 +33,17 @@ extension WorkflowCommands {
         var noReapply: [Message] = []
         @Option(help: "The reason, which is stored in the history.") var reason: String = ""
         @Flag(help: "Show what would run again, and change nothing.") var dryRun = false
-        @Flag(name: .shortAndLong, help: "Do not ask for confirmation.") var yes = false
+        @Flag("--yes -y", help: "Do not ask for confirmation.") var yes = false
         @Flag(help: "Wait for the result of the new run and print it.") var wait = false
-        @OptionGroup var options: ClientOptions
+        @Include var options: ClientOptions
 
         private var isRepair: Bool { event == nil && to == .failedStep }
 
         func validate() throws {
-            if event != nil, to != .failedStep { throw ValidationError("Give --event or --to, not both.") }
-            if let event, event < 1 { throw ValidationError("--event is the id of an event, which is at least 1.") }
+            if event != nil, to != .failedStep { throw UsageError("Give --event or --to, not both.") }
+            if let event, event < 1 { throw UsageError("--event is the id of an event, which is at least 1.") }
             if isRepair, !noReapply.isEmpty {
-                throw ValidationError("--no-reapply needs --event, --to first-task or --to last-task.")
+                throw UsageError("--no-reapply needs --event, --to first-task or --to last-task.")
             }
         }
 

@@ -1,9 +1,9 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 /// The options that `workflow start` and schedules share. A flag that is not given leaves its field as it is.
-struct WorkflowRunOptions: ParsableArguments {
+struct WorkflowRunOptions: ArgumentGroup {
     @Option(help: .duration("The time limit for all runs together."), transform: TimeSpan.precise)
     var executionTimeout: TimeSpan?
     @Option(help: .duration("The time limit for one run."), transform: TimeSpan.precise) var runTimeout: TimeSpan?
@@ -13,9 +13,9 @@ struct WorkflowRunOptions: ParsableArguments {
     var memo: [NamedValue] = []
     @Option(help: "NAME=VALUE, with JSON or plain text. May be repeated.", transform: NamedValue.argument)
     var searchAttribute: [NamedValue] = []
-    @OptionGroup var retry: RetryOptions
+    @Include var retry: RetryOptions
     @Option(help: "A failure type that is not retried. May be repeated.") var nonRetryable: [String] = []
-    @OptionGroup var order: PriorityOptions
+    @Include var order: PriorityOptions
     @Option(help: "A one-line description for the web UI.") var summary: String?
     @Option(help: "A longer description for the web UI.") var details: String?
     @Option(help: "Run only on this worker version: DEPLOYMENT.BUILD.", transform: WorkflowRunOptions.version)
@@ -24,7 +24,7 @@ struct WorkflowRunOptions: ParsableArguments {
     /// The name of a deployment contains neither separator.
     private static func version(_ text: String) throws -> Temporal.WorkerDeploymentVersion {
         let parts = text.split(maxSplits: 1) { $0 == "." || $0 == ":" }
-        guard parts.count == 2 else { throw ValidationError("write DEPLOYMENT.BUILD, such as shop.v2") }
+        guard parts.count == 2 else { throw UsageError("write DEPLOYMENT.BUILD, such as shop.v2") }
         return .init(buildID: String(parts[1]), deploymentName: String(parts[0]))
     }
 

@@ -1,5 +1,5 @@
-import ArgumentParser
 import FoundationEssentials
+import RaftoralArguments
 import RaftoralBase
 import RaftoralEngine
 import RaftoralMessages
@@ -8,9 +8,9 @@ import RaftoralTemporalMessages
 
 extension WorkflowCommands {
     struct Start: ClientCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "start", abstract: "Start a workflow.",
-            discussion: """
+        static let info = CommandInfo(
+            name: "start", summary: "Start a workflow.",
+            details: """
                 Examples:
                   raftoral workflow start --type Greet --task-queue hello --input '"Ada"' --wait
                   raftoral workflow start --like order-17 --task-queue orders
@@ -18,34 +18,34 @@ extension WorkflowCommands {
 
         @Option(help: "The workflow type. Required without --like.") var type: String?
         @Option(help: "The task queue of its workers. Omit it for a Swift workflow.") var taskQueue: String?
-        @Option(name: [.long, .customLong("workflow-id")], help: "The workflow's id. Without it, one is generated.")
+        @Option("--id --workflow-id", help: "The workflow's id. Without it, one is generated.")
         var id: String = ""
-        @OptionGroup var arguments: InputOptions
+        @Include var arguments: InputOptions
         @Flag(help: "Wait for the result and print it.") var wait = false
         @Option(help: "Copy the id, type, queue, input and options of this workflow. Other flags override them.")
         var like: String?
         @Option(help: "The run to copy, if not the newest.") var likeRun: String?
         @Option(help: "Send this signal, and start the workflow only if it is not running.") var signal: String?
         @Option(
-            parsing: .unconditionalSingleValue, help: "An argument of that signal, as JSON. May be repeated.",
+            allowsDash: true, help: "An argument of that signal, as JSON. May be repeated.",
             transform: { try JSONText($0) })
         var signalInput: [JSONText] = []
-        @Option(name: .customLong("version"), help: "The version of a Swift workflow type; 0 for the highest.")
+        @Option("--version", help: "The version of a Swift workflow type; 0 for the highest.")
         var typeVersion: UInt32 = 0
         @Option(help: "An id for this request. Repeating it starts no second workflow.") var requestID: String = ""
-        @OptionGroup var scope: NamespaceOption
-        @OptionGroup(title: "Workflow options") var settings: WorkflowStartOptions
-        @OptionGroup var options: ClientOptions
+        @Include var scope: NamespaceOption
+        @Include(title: "Workflow options") var settings: WorkflowStartOptions
+        @Include var options: ClientOptions
 
         /// Such a start uses Raftoral's own API, which nodes of all releases serve and which takes a version.
         private var isPlainSwift: Bool { taskQueue == nil && like == nil && signal == nil && !settings.isGiven }
 
         func validate() throws {
-            if type == nil, like == nil { throw ValidationError("Missing expected argument '--type <type>'") }
-            if likeRun != nil, like == nil { throw ValidationError("--like-run needs --like.") }
-            if signal == nil, !signalInput.isEmpty { throw ValidationError("--signal-input needs --signal.") }
+            if type == nil, like == nil { throw UsageError("Missing expected argument '--type <type>'") }
+            if likeRun != nil, like == nil { throw UsageError("--like-run needs --like.") }
+            if signal == nil, !signalInput.isEmpty { throw UsageError("--signal-input needs --signal.") }
             if typeVersion != 0, !isPlainSwift {
-                throw ValidationError(
+                throw UsageError(
                     "--version cannot be combined with --task-queue, --like, --signal or the workflow options. "
                         + "To choose a worker version, use --pinned-version.")
             }

@@ -1,8 +1,8 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralTemporalMessages
 
 /// The options of a new workflow. A flag that is not given leaves its field as it is.
-struct WorkflowStartOptions: ParsableArguments {
+struct WorkflowStartOptions: ArgumentGroup {
     enum Reuse: String, Choice {
         case allowDuplicate = "allow-duplicate"
         case allowDuplicateFailedOnly = "allow-duplicate-failed-only"
@@ -35,7 +35,7 @@ struct WorkflowStartOptions: ParsableArguments {
     @Option(help: "Repeat the workflow on this cron expression.") var cron: String?
     @Option(help: "What to do if a workflow with this id has ended.") var idReuse: Reuse?
     @Option(help: "What to do if a workflow with this id is running.") var idConflict: Conflict?
-    @OptionGroup var run: WorkflowRunOptions
+    @Include var run: WorkflowRunOptions
 
     var isGiven: Bool { run.isGiven || delay != nil || cron != nil || idReuse != nil || idConflict != nil }
 

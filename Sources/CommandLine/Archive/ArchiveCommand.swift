@@ -1,5 +1,5 @@
-import ArgumentParser
 import RaftoralArchive
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
@@ -7,18 +7,18 @@ import RaftoralReactor
 
 extension Cut.Choice: RaftoralClientCommands.Choice {}
 
-struct ArchiveCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "archive", abstract: "Show and check an archive, and make a backup of any time in it.",
-        discussion: "These commands read the bucket or the folder, and call no node.",
+struct ArchiveCommand: NamedCommand {
+    static let info = CommandInfo(
+        name: "archive", summary: "Show and check an archive, and make a backup of any time in it.",
+        details: "These commands read the bucket or the folder, and call no node.",
         subcommands: [List.self, Log.self, Extract.self, Verify.self, Prune.self])
 
-    struct Options: ParsableArguments {
-        @OptionGroup var location: ArchiveLocation
-        @Option(name: .shortAndLong, help: "The output format.") var output: OutputFormat = .table
-        @Option(help: ArgumentHelp("Only this workflow group. Default: all groups.", valueName: "id"))
+    struct Options: ArgumentGroup {
+        @Include var location: ArchiveLocation
+        @Option("--output -o", help: "The output format.") var output: OutputFormat = .table
+        @Option(help: Help("Only this workflow group. Default: all groups.", valueName: "id"))
         var onlyGroup: UInt64?
-        @OptionGroup var file: ConfigOption
+        @Include var file: ConfigOption
 
         /// The chains that the command is for, of the cluster whose first chain is given.
         func chains(beside first: ArchiveChain) async throws(ArchiveError) -> [ArchiveChain] {

@@ -1,6 +1,6 @@
-import ArgumentParser
 import Glibc
 import RaftoralArchive
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralClusterClient
@@ -8,24 +8,24 @@ import RaftoralMessages
 import RaftoralReactor
 
 extension ArchiveCommand {
-    struct Extract: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "extract",
-            abstract: "Write a backup of the newest state in the archive, or of an earlier one.",
-            discussion: "'raftoral restore' makes a new cluster from the file. The archive does not change.")
-        @OptionGroup var options: Options
-        @Option(help: "The file to write; with several groups, a folder.", completion: .file()) var out: String
+    struct Extract: ProgramCommand {
+        static let info = CommandInfo(
+            name: "extract",
+            summary: "Write a backup of the newest state in the archive, or of an earlier one.",
+            details: "'raftoral restore' makes a new cluster from the file. The archive does not change.")
+        @Include var options: Options
+        @Option(help: "The file to write; with several groups, a folder.", completion: .file) var out: String
         @Option(
-            help: ArgumentHelp("Include all entries up to this time: \(PastTime.forms).", valueName: "time"),
+            help: Help("Include all entries up to this time: \(PastTime.forms).", valueName: "time"),
             transform: PastTime.argument)
         var at: PastTime?
         @Option(
-            help: ArgumentHelp("Include all entries before this one of 'raftoral archive log'.", valueName: "index"))
+            help: Help("Include all entries before this one of 'raftoral archive log'.", valueName: "index"))
         var before: UInt64?
         @Option(help: "With several groups: the newest time that all have (the default), or the newest state of each.")
         var cut: Cut.Choice?
         @Flag(help: "Replace the file if it exists.") var force = false
-        @OptionGroup var replaying: ReplayOptions
+        @Include var replaying: ReplayOptions
 
         private struct View: Encodable {
             var file: String
@@ -37,10 +37,10 @@ extension ArchiveCommand {
         }
 
         func validate() throws {
-            if at != nil, before != nil { throw ValidationError("Give --at or --before, not both.") }
-            if before == 0 { throw ValidationError("--before is an index from 1. 'raftoral archive log' shows them.") }
+            if at != nil, before != nil { throw UsageError("Give --at or --before, not both.") }
+            if before == 0 { throw UsageError("--before is an index from 1. 'raftoral archive log' shows them.") }
             if cut != nil, at != nil || before != nil || options.onlyGroup != nil {
-                throw ValidationError(
+                throw UsageError(
                     "--cut chooses among the newest states of all groups: give it without --at, --before and --only-group."
                 )
             }
@@ -49,7 +49,7 @@ extension ArchiveCommand {
                 !["manifest", "group-", "extracting", "lost+found"].contains { name.hasPrefix($0) }
             }
             guard ["", "-"].contains(out) || hasOtherFiles else { return }
-            throw ValidationError(
+            throw UsageError(
                 "--out is the name of a file, such as then.sqlite. With several groups it is a folder of its own.")
         }
 

@@ -1,15 +1,15 @@
-import ArgumentParser
 import RaftoralArchive
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralReactor
 
 extension ArchiveCommand {
-    struct List: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "list", abstract: "Show the times that can be restored, and how much work that is.",
-            discussion: "It reads only a few objects. 'raftoral archive verify' checks all of them.")
-        @OptionGroup var options: Options
+    struct List: ProgramCommand {
+        static let info = CommandInfo(
+            name: "list", summary: "Show the times that can be restored, and how much work that is.",
+            details: "It reads only a few objects. 'raftoral archive verify' checks all of them.")
+        @Include var options: Options
 
         private struct Span: Encodable {
             let from: PointView

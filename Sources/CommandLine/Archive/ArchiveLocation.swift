@@ -1,28 +1,28 @@
-import ArgumentParser
 import RaftoralArchive
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralObjectStores
 import RaftoralReactor
 
 /// The archive that a command reads. The flags have the names of a node's, so its settings apply.
-struct ArchiveLocation: ParsableArguments {
-    @Option(help: ArgumentHelp("s3://BUCKET/PREFIX, or a folder.", valueName: "location"))
+struct ArchiveLocation: ArgumentGroup {
+    @Option(help: Help("s3://BUCKET/PREFIX, or a folder.", valueName: "location"))
     var archive: String
 
-    @Option(help: ArgumentHelp("The keys of the archive, one on each line.", valueName: "file"), completion: .file())
+    @Option(help: Help("The keys of the archive, one on each line.", valueName: "file"), completion: .file)
     var archiveKeyFile: String?
 
     @Flag(help: "Accept objects that are not encrypted.")
     var archivePlain = false
 
     @Option(
-        help: ArgumentHelp("The cluster, if the archive has several. Default: the newest successor.", valueName: "id"))
+        help: Help("The cluster, if the archive has several. Default: the newest successor.", valueName: "id"))
     var cluster: String?
 
     func validate() throws {
         guard archiveKeyFile == nil, !archivePlain else { return }
-        throw ValidationError("Give --archive-key-file FILE, or --archive-plain if the archive is not encrypted.")
+        throw UsageError("Give --archive-key-file FILE, or --archive-plain if the archive is not encrypted.")
     }
 
     func store(on loop: EventLoop) throws(ArchiveError) -> any ObjectStore {

@@ -1,28 +1,28 @@
-import ArgumentParser
-import RaftoralArchive
-import RaftoralBase
-import RaftoralClientCommands
 import FoundationEssentials
 import Glibc
+import RaftoralArchive
+import RaftoralArguments
+import RaftoralBase
+import RaftoralClientCommands
 import RaftoralNode
 
 extension ArchiveCommand {
-    struct Log: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "log", abstract: "Print the commands in the archive, to find the entry of a mistake.",
-            discussion: """
+    struct Log: ProgramCommand {
+        static let info = CommandInfo(
+            name: "log", summary: "Print the commands in the archive, to find the entry of a mistake.",
+            details: """
                 It also shows commands that the cluster has refused. 'raftoral archive extract --before INDEX' writes the \
                 state before one of them. A time is \(PastTime.forms).
                 """)
-        @OptionGroup var options: Options
+        @Include var options: Options
         @Flag(
             help:
                 "Show only deletions, terminations, resets, cancellations, batch jobs, deprecations and changes of a retention."
         )
         var destructive = false
-        @Option(help: ArgumentHelp("The first time to show.", valueName: "time"), transform: PastTime.argument)
+        @Option(help: Help("The first time to show.", valueName: "time"), transform: PastTime.argument)
         var since: PastTime?
-        @Option(help: ArgumentHelp("The last time to show.", valueName: "time"), transform: PastTime.argument)
+        @Option(help: Help("The last time to show.", valueName: "time"), transform: PastTime.argument)
         var until: PastTime?
 
         func run() throws {

@@ -1,17 +1,17 @@
-import ArgumentParser
 import RaftoralArchive
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralReactor
 
 extension ArchiveCommand {
-    struct Prune: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "prune", abstract: "Delete what only a restore to an earlier time needs.",
-            discussion: "It may run beside the cluster and its standbys. If it is interrupted, run it again.")
-        @OptionGroup var options: Options
+    struct Prune: ProgramCommand {
+        static let info = CommandInfo(
+            name: "prune", summary: "Delete what only a restore to an earlier time needs.",
+            details: "It may run beside the cluster and its standbys. If it is interrupted, run it again.")
+        @Include var options: Options
         @Option(
-            help: ArgumentHelp("How far back a restore stays possible, such as 7d.", valueName: "duration"),
+            help: Help("How far back a restore stays possible, such as 7d.", valueName: "duration"),
             transform: TimeSpan.argument)
         var archiveKeep: TimeSpan
 

@@ -1,23 +1,23 @@
-import ArgumentParser
+import FoundationEssentials
 import RaftoralArchive
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
-import FoundationEssentials
 import RaftoralReactor
 
 extension ArchiveCommand {
-    struct Verify: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "verify",
-            abstract: "Read every object of the archive. If one is missing or bad, exit with 1 and name it.")
-        @OptionGroup var options: Options
+    struct Verify: ProgramCommand {
+        static let info = CommandInfo(
+            name: "verify",
+            summary: "Read every object of the archive. If one is missing or bad, exit with 1 and name it.")
+        @Include var options: Options
         @Flag(help: "Also replay the whole log, and compare the result with each image. It needs 512MiB.") var deep =
             false
         @Option(
-            name: .customLong("work-dir"),
+            "--work-dir",
             help: "Where --deep keeps two copies of the state. Default: $TMPDIR, or /var/tmp.", completion: .directory)
         var workDirectory: String?
-        @OptionGroup var replaying: ReplayOptions
+        @Include var replaying: ReplayOptions
 
         private struct View: Encodable {
             var clusterID: String

@@ -1,11 +1,11 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
 import RaftoralNode
 
 /// The resources of a command that replays an archive.
-struct ReplayOptions: ParsableArguments {
+struct ReplayOptions: ArgumentGroup {
     @Option(help: .size("The memory limit of the replay, such as 512MiB."), transform: MemorySize.argument)
     var memory = MemorySize(byteCount: Limits.memoryByteCountDefault)
 

@@ -1,16 +1,16 @@
-import ArgumentParser
 import FoundationEssentials
+import RaftoralArguments
 import RaftoralClientCommands
 
-struct ConfigCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "config", abstract: "Check the settings and files of a node.", subcommands: [Check.self])
+struct ConfigCommand: NamedCommand {
+    static let info = CommandInfo(
+        name: "config", summary: "Check the settings and files of a node.", subcommands: [Check.self])
 
-    struct Check: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "check",
-            abstract: "List the mistakes in a node's settings, certificates, access rules and keys.",
-            discussion: """
+    struct Check: ProgramCommand {
+        static let info = CommandInfo(
+            name: "check",
+            summary: "List the mistakes in a node's settings, certificates, access rules and keys.",
+            details: """
                 It takes the flags, variables and settings file of 'raftoral serve'. It starts no node, calls no address \
                 and writes nothing. The exit code is 1 if there is a mistake.
                   raftoral config check --config /etc/raftoral/raftoral.conf
@@ -18,17 +18,16 @@ struct ConfigCommand: ParsableCommand {
                   raftoral config check access.txt
                 """)
 
-        @Option(name: .shortAndLong, help: "The output format.") var output: OutputFormat = .table
-        @Option(help: ConfigOption.help, completion: .file()) var config: String?
+        @Option("--output -o", help: "The output format.") var output: OutputFormat = .table
+        @Option(help: ConfigOption.help, completion: .file) var config: String?
         @Flag(help: "The flags are those of 'raftoral standby'.") var standby = false
-        @Argument(parsing: .allUnrecognized, help: "The flags of the node, or the name of one file.")
-        var flags: [String] = []
+        @Unrecognized(help: "The flags of the node, or the name of one file.")
+        var flags: [String]
 
         func run() throws {
             var findings = ConfigFindings()
             do throws(SettingsFailure) {
-                let invocation = try invocation()
-                if let node = try NodeFlags(invocation, isStandby: standby, &findings) { findings.check(node) }
+                if let node = NodeFlags(try invocation(), &findings) { findings.check(node) }
             } catch {
                 findings.addMistake(error.text)
             }
@@ -45,7 +44,7 @@ struct ConfigCommand: ParsableCommand {
                 if name != "config" { environment = [:] }
             }
             let command = standby ? ["standby", "follow"] : ["serve"]
-            return try Invocation(command + flags, environment: environment, root: RaftoralCommand.self)
+            return try RaftoralCommand.invocation(command + flags, environment: environment)
         }
     }
 }

@@ -1,3 +1,5 @@
+import RaftoralArguments
+
 /// Tells by its content what a file is for.
 enum FileKind {
     /// Returns the name of the flag that takes the file.

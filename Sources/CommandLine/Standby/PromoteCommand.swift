@@ -1,16 +1,16 @@
-import ArgumentParser
 import RaftoralArchive
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
 
 extension StandbyCommand {
-    struct Promote: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            commandName: "promote", abstract: "Stop the archived cluster permanently, and make standbys its successor.",
-            discussion: "It checks the standbys before it changes anything. After a failure, repeat the same command.")
+    struct Promote: ProgramCommand {
+        static let info = CommandInfo(
+            name: "promote", summary: "Stop the archived cluster permanently, and make standbys its successor.",
+            details: "It checks the standbys before it changes anything. After a failure, repeat the same command.")
 
-        @OptionGroup var location: ArchiveLocation
+        @Include var location: ArchiveLocation
 
         @Option(
             help: "The directory of the one standby, on this machine. No process needs to run on it.",
@@ -48,19 +48,19 @@ extension StandbyCommand {
             help: .size("The memory for the replay, if no standby runs on --data-dir."), transform: MemorySize.argument)
         var memory = MemorySize(byteCount: Limits.memoryByteCountDefault)
 
-        @OptionGroup var file: ConfigOption
+        @Include var file: ConfigOption
 
-        @OptionGroup(title: "TLS and access") var security: ClientSecurityOptions
+        @Include(title: "TLS and access") var security: ClientSecurityOptions
 
         func validate() throws {
             if (dataDir == nil) == (members == nil) {
-                throw ValidationError("Name the standbys by either --data-dir DIR or --members A,B,C.")
+                throw UsageError("Name the standbys by either --data-dir DIR or --members A,B,C.")
             }
-            if from != nil, cut != nil { throw ValidationError("--from loses nothing in any group: leave --cut out.") }
+            if from != nil, cut != nil { throw UsageError("--from loses nothing in any group: leave --cut out.") }
             if from != nil, oldClusterIsDown {
-                throw ValidationError("--from stops a cluster that runs: leave --old-cluster-is-down out.")
+                throw UsageError("--from stops a cluster that runs: leave --old-cluster-is-down out.")
             }
-            if !(1...86_400).contains(timeout) { throw ValidationError("--timeout is from 1 to 86400 seconds.") }
+            if !(1...86_400).contains(timeout) { throw UsageError("--timeout is from 1 to 86400 seconds.") }
         }
 
         func run() throws {

@@ -1,4 +1,4 @@
-import ArgumentParser
+import RaftoralArguments
 import RaftoralClientCommands
 import RaftoralMessages
 import RaftoralTransfer

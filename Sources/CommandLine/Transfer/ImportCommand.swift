@@ -1,14 +1,14 @@
-import ArgumentParser
 import Glibc
+import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralTransfer
 
 struct ImportCommand: ClientCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "import",
-        abstract: "Import workflows from Temporal, including running ones, or from an export or a backup.",
-        discussion: """
+    static let info = CommandInfo(
+        name: "import",
+        summary: "Import workflows from Temporal, including running ones, or from an export or a backup.",
+        details: """
             Find the obstacles, and then move a namespace. The second command terminates the running workflows on Temporal:
               raftoral import --from temporal:7233 --namespace shop --check
               raftoral import --from temporal:7233 --namespace shop
@@ -16,21 +16,21 @@ struct ImportCommand: ClientCommand {
             If the command is interrupted, repeat it.
             """)
 
-    @Option(help: "HOST:PORT of a Temporal server, or the path of an export or a backup.", completion: .file())
+    @Option(help: "HOST:PORT of a Temporal server, or the path of an export or a backup.", completion: .file)
     var from = ""
-    @OptionGroup var scope: NamespaceOption
-    @Option(name: .shortAndLong, help: "A filter that selects the runs, such as \"WorkflowType = 'Order'\".")
+    @Include var scope: NamespaceOption
+    @Option("--query -q", help: "A filter that selects the runs, such as \"WorkflowType = 'Order'\".")
     var query = ""
-    @Option(name: .customLong("workflow-id"), help: "One workflow of an export, of a backup, or of the held runs.")
+    @Option("--workflow-id", help: "One workflow of an export, of a backup, or of the held runs.")
     var workflowID: String?
     @Flag(help: "Only read, and report the obstacles and the expected pause.") var check = false
-    @Flag(name: .shortAndLong, help: "Do not ask for confirmation.") var yes = false
+    @Flag("--yes -y", help: "Do not ask for confirmation.") var yes = false
     @Flag(help: "Do not wait for the source's workers and their attempts.") var force = false
     @Flag(help: "Give up an unfinished import, and resume its runs on the source.") var undo = false
     @Option(help: "Act on the runs that have stayed held.") var held: HeldRunsAction?
     @Flag(help: "The same as --output json.") var json = false
-    @OptionGroup(title: "The source") var source: SourceOptions
-    @OptionGroup var options: ClientOptions
+    @Include(title: "The source") var source: SourceOptions
+    @Include var options: ClientOptions
 
     private var namespace: String { scope.namespace.isEmpty ? defaultNamespace : scope.namespace }
     /// It is nil if `from` is a path.
@@ -38,15 +38,15 @@ struct ImportCommand: ClientCommand {
 
     func validate() throws {
         guard [check, undo, held != nil].count(where: { $0 }) <= 1 else {
-            throw ValidationError("Give only one of --check, --undo and --held.")
+            throw UsageError("Give only one of --check, --undo and --held.")
         }
-        guard workflowID != "" else { throw ValidationError("--workflow-id is empty.") }
+        guard workflowID != "" else { throw UsageError("--workflow-id is empty.") }
         if held != nil {
-            guard query.isEmpty else { throw ValidationError("--held takes --workflow-id, and no --query.") }
+            guard query.isEmpty else { throw UsageError("--held takes --workflow-id, and no --query.") }
         } else if from.isEmpty || from.contains("://") {
-            throw ValidationError("Give --from: HOST:PORT of a Temporal server, or the path of an export or a backup.")
+            throw UsageError("Give --from: HOST:PORT of a Temporal server, or the path of an export or a backup.")
         } else if workflowID != nil, server != nil {
-            throw ValidationError("Select a workflow of a Temporal server by --query \"WorkflowId = 'ID'\".")
+            throw UsageError("Select a workflow of a Temporal server by --query \"WorkflowId = 'ID'\".")
         }
     }
 

@@ -1,5 +1,5 @@
 import Glibc
-import RaftoralClientCommands
+import RaftoralBase
 
 /// The value of a flag, from the environment or from the configuration file.
 struct Setting {
@@ -48,20 +48,20 @@ struct Setting {
 }
 
 /// Lets the reading of settings continue after a wrong one.
-struct SettingsMistakes {
+package struct SettingsMistakes {
     /// The mistakes in settings after which the rest is not read.
     static let settingsMistakeCountMax = 100
 
-    private(set) var texts: [String] = []
+    package private(set) var texts: [String] = []
 
-    var isFull: Bool { texts.count >= Self.settingsMistakeCountMax }
+    package var isFull: Bool { texts.count >= Self.settingsMistakeCountMax }
 
     mutating func add(_ failure: SettingsFailure) { texts.append(failure.text) }
 }
 
 /// Names the source of the wrong setting.
-struct SettingsFailure: Error {
-    let text: String
+package struct SettingsFailure: Error {
+    package let text: String
 
-    init(_ text: String) { self.text = text.escapingControls() }
+    package init(_ text: String) { self.text = text.escapingControls() }
 }

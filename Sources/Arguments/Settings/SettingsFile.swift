@@ -1,32 +1,11 @@
-import RaftoralAccess
-import RaftoralBase
-import RaftoralReactor
-
 /// A configuration file: lines of `NAME = VALUE`, below `[serve]`, `[dev]`, `[client]` or no heading.
-enum SettingsFile {
+package enum SettingsFile {
     /// In the unquoted values of these settings, a semicolon is text and begins no comment.
     private static let textSettings: Set = [
         "data", "description", "details", "id", "input", "memo", "note", "notes", "query", "reason", "summary", "value",
     ]
 
-    static func read(_ path: String, namedBy source: String, _ mistakes: inout SettingsMistakes) throws(SettingsFailure)
-        -> [Setting]
-    {
-        settings(in: try text(of: path, namedBy: source), of: path, &mistakes)
-    }
-
-    static func text(of path: String, namedBy source: String) throws(SettingsFailure) -> String {
-        do {
-            let bytes = try FileDisk().contents(of: path, byteCountMax: SecurityFiles.fileByteCountMax)
-            return try SavedText(decoding: bytes).text
-        } catch let error as SavedText.Malformed {
-            throw SettingsFailure("\(path): \(error).")
-        } catch {
-            throw SettingsFailure("\(source): \(error).")
-        }
-    }
-
-    private static func settings(in text: String, of path: String, _ mistakes: inout SettingsMistakes) -> [Setting] {
+    static func settings(in text: String, of path: String, _ mistakes: inout SettingsMistakes) -> [Setting] {
         var settings: [Setting] = []
         var sources: [Setting.Scope?: [String: String]] = [:]
         var scope: Setting.Scope?
@@ -52,7 +31,7 @@ enum SettingsFile {
     }
 
     /// A file that a shell reads, too, has lines such as `export RAFTORAL_MEMORY=2GiB`.
-    static func withoutExport(_ line: Substring) -> Substring {
+    package static func withoutExport(_ line: Substring) -> Substring {
         let word = line.prefix { !$0.isWhitespace }
         let rest = line[word.endIndex...].trimmed
         return word == "export" && rest.first?.isLetter == true ? rest : line
@@ -136,7 +115,7 @@ extension Character {
 
 extension Substring {
     /// Without the blanks around it, and without the byte-order marks that joined files have within.
-    var trimmed: Substring {
+    package var trimmed: Substring {
         func isBlank(_ letter: Character) -> Bool { letter.isWhitespace || letter == "\u{FEFF}" }
         var text = drop(while: isBlank)
         while text.last.map(isBlank) == true { text.removeLast() }

@@ -28,31 +28,25 @@ struct ReleasedCommand {
 
     /// The settings that it takes, besides those of the connection.
     let settings: Set<String>
-    /// The flags of which the last one counts, although the parser collects all.
-    private let singleFlags: [String]
+    private let name: String
 
-    init?(_ arguments: [String]) {
-        let name = arguments.prefix(2).joined(separator: " ")
+    init?(_ command: [String]) {
+        name = command.joined(separator: " ")
         guard let settings = Self.settingsByCommand[name] else { return nil }
         self.settings = settings
-        let isNewStart =
-            name == "workflow start" && arguments.contains { $0.hasPrefix("--task-queue") || $0.hasPrefix("--like") }
-        singleFlags = isNewStart ? [] : ["input", "input-file", "value", "every"].filter { settings.contains($0) }
     }
 
-    /// Removes the flags that a later one overrides, and returns a warning for each name.
-    func dropOverridden(from arguments: inout [String]) -> [String] {
-        var warnings: [String] = []
-        for name in singleFlags {
-            let flag = "--\(name)"
-            let options = arguments.prefix { $0 != "--" }
-            let overridden = options.indices.filter { options[$0].prefix { $0 != "=" } == flag }.dropLast()
-            guard !overridden.isEmpty else { continue }
-            let dropped = Set(overridden.flatMap { options[$0] == flag ? [$0, $0 + 1] : [$0] })
-            arguments = arguments.enumerated().filter { !dropped.contains($0.offset) }.map(\.element)
-            let advice = name == "every" ? "intervals, repeat --interval" : "arguments, repeat --arg"
-            warnings.append("Only the last \(flag) counts in this command. For several \(advice).")
+    /// Some flags collect their values in newer commands, but here the last one counts. Removes the earlier ones, and returns
+    /// a warning for each flag.
+    func dropOverridden(from assignments: inout [Assignment]) -> [String] {
+        let isNewStart = assignments.contains { ["--task-queue", "--like"].contains($0.spelling) }
+        if name == "workflow start", isNewStart { return [] }
+        return ["input", "input-file", "value", "every"].filter(settings.contains).compactMap { flag in
+            let overridden = assignments.indices.filter { assignments[$0].spelling == "--" + flag }.dropLast()
+            guard !overridden.isEmpty else { return nil }
+            for index in overridden.reversed() { assignments.remove(at: index) }
+            let advice = flag == "every" ? "intervals, repeat --interval" : "arguments, repeat --arg"
+            return "Only the last --\(flag) counts in this command. For several \(advice)."
         }
-        return warnings
     }
 }

@@ -1,7 +1,13 @@
-import RaftoralClientCommands
+/// A variable of Temporal's environment configuration that holds a token or PEM text, in the place of a file.
+package enum VariableFile {
+    package static func path(_ variable: String) -> String { "$" + variable }
+
+    package static func isOne(_ path: String) -> Bool { path.hasPrefix("$TEMPORAL_") }
+}
 
 /// The variables `RAFTORAL_*` and `TEMPORAL_*` that are not empty.
-struct SettingsEnvironment {
+package struct SettingsEnvironment {
+    package static let sourceKeyVariable = "RAFTORAL_FROM_API_KEY"
     private static let prefix = "RAFTORAL_"
     private let variables: [String: String]
 
@@ -19,7 +25,7 @@ struct SettingsEnvironment {
     var settings: [Setting] {
         let all = variables.keys.sorted().filter { $0.hasPrefix(Self.prefix) && $0 != "RAFTORAL_CONFIG" }
         // A variable that holds a secret takes the place of its file.
-        let secrets = ["RAFTORAL_TOKEN": "token-file", SourceOptions.keyVariable: "from-api-key-file"]
+        let secrets = ["RAFTORAL_TOKEN": "token-file", Self.sourceKeyVariable: "from-api-key-file"]
         let settings = all.filter { secrets[$0] == nil }.map { variable in
             let name = Setting.name(variable.dropFirst(Self.prefix.count))
             let scope = Setting.Scope.allCases.first { name.hasPrefix($0.rawValue + "-") }

@@ -1,0 +1,73 @@
+/// Which settings reach which command. Every flag is a setting unless a rule here says otherwise.
+struct SettingRules {
+    /// Meant for one command. Left in a file or a shell, they would delete data or drop later requests.
+    static let oneTimeFlags: Set = [
+        "force", "yes", "move", "finish", "request-id", "retention", "export", "old-cluster-is-down", "held", "undo",
+        "allow-repeats", "like", "update-id", "clear", "cut", "only-group", "join", "empty-group",
+    ]
+    /// They may be repeated, and a comma can be part of one value.
+    private static let freeTextFlags: Set = [
+        "cron", "data", "id", "weight", "input", "input-file", "signal-input", "memo", "non-retryable",
+    ]
+    /// These change only what their command line names. Their settings are those of TLS and `connectionFlags`.
+    private static let editingCommands = [
+        ["schedule", "update"], ["activity", "update"], ["activity", "update-options"],
+    ]
+    private static let connectionFlags: Set = ["address", "namespace", "output", "timeout", "token-file"]
+    /// Of each pair a command takes one. The one that is given as a flag overrides a setting of the other.
+    private static let alternatives = [
+        ("bootstrap", "peers"), ("bootstrap", "repair-from-peers"), ("in-memory", "data-dir"), ("address", "ip"),
+        ("address", "port"), ("data-dir", "db-filename"), ("admin-address", "metrics-port"), ("input", "input-file"),
+        ("data-dir", "members"), ("bootstrap", "bootstrap-expect"),
+    ]
+
+    /// The words that name the command.
+    let command: [String]
+    let scope: Setting.Scope
+    /// The long names of the flags on the command line, with their aliases.
+    let given: Set<String>
+
+    /// `config check` reads the settings itself, as those of a node.
+    var readsSettings: Bool { command != ["config", "check"] }
+
+    /// Workers and build scripts have variables such as `RAFTORAL_TASK_QUEUE`, which must not change a schedule or a run.
+    func takes(_ name: String) -> Bool {
+        // Nothing can be moved back, so neither a shell's namespace nor a node's group decides where a namespace goes.
+        if command.first == "group", ["namespace", "nodes"].contains(name) { return false }
+        if command.first == "namespace", name.hasPrefix("group") { return false }
+        if Self.connectionFlags.contains(name) || name.hasPrefix("tls") || scope != .client { return true }
+        if Self.editingCommands.contains(command) || given.contains("like") { return false }
+        if let released = ReleasedCommand(command) {
+            return released.settings.contains(name) || Self.oneTimeFlags.contains(name)
+        }
+        return !["run-id", "build-id"].contains(name) && !(command.first == "limit" && name == "task-queue")
+    }
+
+    /// Whether the command line has this flag, or one that excludes it.
+    func isOverridden(_ name: String) -> Bool {
+        let others = Self.alternatives.compactMap { $0 == name ? $1 : $1 == name ? $0 : nil }
+        return !given.isDisjoint(with: [name, Self.opposite(of: name)] + others)
+    }
+
+    func isFreeText(_ name: String) -> Bool {
+        Self.freeTextFlags.contains(name) || name == "search-attribute" && scope == .client
+    }
+
+    static func opposite(of name: String) -> String { name.hasPrefix("no-") ? String(name.dropFirst(3)) : "no-" + name }
+}
+
+extension CommandSyntax {
+    /// The flags that settings can name. Build scripts often have a `RAFTORAL_VERSION`, which means the release.
+    private var settable: [Parameter] { parameters.filter { !["help", "version", "config"].contains($0.name) } }
+
+    var settingNames: Set<String> { Set(settable.flatMap(\.longNames)) }
+
+    func flag(_ name: String) -> Parameter? { settable.first { $0.longNames.contains(name) } }
+
+    var isNode: Bool { info.name == "serve" || info.name == "follow" }
+
+    var scope: Setting.Scope {
+        if info.name == "dev" || info.name == "start-dev" { return .dev }
+        return flag("token-file") == nil ? .serve : .client
+    }
+}

@@ -1,4 +1,4 @@
-// A worker of the Go SDK for Tests/Python/test_jwt_workers.py. Arguments: the node's address, and a file with the current token.
+// A worker of the Go SDK for Tests/Python/access/test_jwt_workers.py. Arguments: the node's address, and a file with the current token.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// The twin of Tests/Python/moved_worker.py for the Go SDK, with the same arguments and output.
+// The twin of Tests/Python/migration/moved_worker.py for the Go SDK, with the same arguments and output.
 package main
 
 import (

@@ -285,7 +285,9 @@ private final class LockedLines: @unchecked Sendable {
     private let lock = NSLock()
     private var lines: [String] = []
 
-    var logger: RaftoralLogger { RaftoralLogger { self.add("\($0.message) \($0.metadata)") } }
+    var logger: RaftoralLogger {
+        RaftoralLogger { self.add($0.message + $0.metadata.map { " \($0.key)=\($0.value)" }.joined()) }
+    }
 
     func add(_ line: String) { lock.withLock { lines.append(line) } }
 

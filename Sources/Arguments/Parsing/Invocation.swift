@@ -6,6 +6,8 @@ package struct Invocation {
         package let text: String
         /// The setting that has the wrong value.
         package var source: String?
+        /// The help of the flag that has the wrong value.
+        var help: String?
     }
 
     let syntax: CommandSyntax
@@ -42,7 +44,8 @@ package struct Invocation {
             do { try assignment.parameter.read(assignment.text) } catch {
                 let flag = assignment.parameter.synopsis(assignment.spelling)
                 let text = "The value '\(assignment.text)' is invalid for '\(flag)': \(error)"
-                mistakes.append(Mistake(text: text.escapingControls(), source: assignment.source))
+                let help = "Help:  \(flag)  \(assignment.parameter.explanation)"
+                mistakes.append(Mistake(text: text.escapingControls(), source: assignment.source, help: help))
             }
         }
         guard let request = selection.request else {

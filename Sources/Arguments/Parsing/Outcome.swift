@@ -57,6 +57,7 @@ extension Invocation {
         // The name of the program alone selects its default command, but its user more likely looks for another one.
         let isBare = givenNames.isEmpty && mistakes.isEmpty && syntax.title == syntax.root.defaultSubcommand?.title
         if isBare { return Outcome(.usage, [message, "", HelpPage(syntax.root, showsHidden: false).text]) }
-        return Outcome(.usage, [message, "Usage: \(syntax.usage)", "  '\(syntax.title) --help' explains it."])
+        let usage = ["Usage: \(syntax.usage)", "  '\(syntax.title) --help' explains it."]
+        return Outcome(.usage, [message] + [mistakes.first?.help].compactMap { $0 } + usage)
     }
 }

@@ -3,7 +3,7 @@ public enum Version {
 
     /// Rises by one with each kind of command, message or record that older programs cannot read. What came with a level
     /// is used only once every member of the cluster has announced that level.
-    public static let protocolLevel: UInt32 = 8
+    public static let protocolLevel: UInt32 = 9
 
     /// The lowest level at which a cluster executes workflows. Below it, a member still runs release 0.1.0.
     public static let engineLevel: UInt32 = 6
@@ -11,7 +11,9 @@ public enum Version {
     /// From here on the engine knows the level of its group, and decides by it: `Rules` lists the differences.
     public static let rulesLevel: UInt32 = 7
 
-    /// The level of release 0.4.0, which corrects results of 0.3.0. Its entries keep their results, so a further
-    /// correction needs level 9.
+    /// The level of release 0.4.0, which corrects results of 0.3.0. Its entries keep their results.
     public static let correctionsLevel: UInt32 = 8
+
+    /// The level of release 0.5.0, which corrects results of 0.4.0.
+    package static let guaranteesLevel: UInt32 = 9
 }

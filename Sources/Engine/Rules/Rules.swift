@@ -13,6 +13,7 @@ public struct Rules: Equatable, Sendable {
     private var isLevel7: Bool { level >= Version.rulesLevel }
     /// Only the files of this folder use it. Release 0.4.0 has this level, so a new rule needs level 9.
     var isLevel8: Bool { level >= Version.correctionsLevel }
+    var isLevel9: Bool { level >= Version.guaranteesLevel }
 
     /// The level of a command that the engine applies at every level.
     static let anyLevel: UInt32 = 0

@@ -67,6 +67,8 @@ public struct HistoryEvent: Equatable, Sendable {
     public var fireAtMilliseconds: Int64
     /// What the function waits for has not come: the timer's time, the signal, or the end of what it has others do.
     public var isPending: Bool
+    /// The positions that the code had reached when this step failed. 0: not known, or it has not failed.
+    package var begunCount: UInt32 = 0
 
     public init(
         position: UInt32, kind: HistoryEventKind, key: String, value: Payload?, failure: String, attempt: UInt32,
@@ -134,6 +136,8 @@ public final class WorkflowRun {
     package var uuid = ""
     /// False for a run that began below protocol level 8.
     package var hasUniqueKeys = false
+    /// Empty unless a repair has made the run.
+    package var keyOrigins: [StepKeys.Origin] = []
     /// False for one whose time to begin has not come.
     package var isDue = true
     /// The entry that asks it to end; 0: none does.

@@ -67,8 +67,8 @@ extension Duration {
 /// Names one attempt of one step, for use as an idempotency key in other systems.
 ///
 /// The description is the same for all attempts of the step by any owner, which is what makes a charge or a booking
-/// happen once; `attemptDescription` differs between attempts. The description has at most 36 characters, and no step of
-/// another run has it, in any cluster.
+/// happen once; `attemptDescription` differs between attempts. The description has at most 36 characters, and no other
+/// step has it, in any cluster. A repair keeps it.
 public struct StepToken: Hashable, Sendable, CustomStringConvertible {
     var keys: StepKeys
     public var run: RunID {

@@ -251,7 +251,8 @@ public class WorkflowContext: @unchecked Sendable {
             guard execution.isRunning, !Task.isCancelled else { throw CancellationError() }
             let checkpoint = Command.Checkpoint(
                 run: execution.id, epoch: execution.epoch, position: position, kind: kind, key: key,
-                value: outcome.value, failure: outcome.failure, attempt: outcome.attempt)
+                value: outcome.value, failure: outcome.failure, attempt: outcome.attempt,
+                begunCount: outcome.failure.isEmpty ? 0 : execution.nextPosition)
             execution.propose(.checkpoint(checkpoint), at: position)
         }
         let record = try await execution.record(at: position)

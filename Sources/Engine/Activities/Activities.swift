@@ -6,7 +6,7 @@ extension Execution { package var activities: ActivityPart { ActivityPart(run: s
 
 /// The activities of a run: attempts by workers, 4 timeouts, retries, heartbeats and cancellation. An attempt that is retried
 /// leaves nothing in the history. The event of the start is written with that of the end.
-/// - State: `activities`, `abandonedActivities`, `lingeringAttempts`, `activityMemory`.
+/// - State: `activities`, `abandonedActivities`, `lingeringAttempts`, `activityMemory`, `failedActivities`, `failedActivitiesEventID`.
 package struct ActivityPart: RunPart {
     package let run: Execution
 
@@ -26,7 +26,7 @@ package struct ActivityPart: RunPart {
     var neededEventIDs: [Int64] { open.map(\.scheduledEventID) }
 
     var byteCount: Int {
-        var count = openByteCount + lingering.count * 300
+        var count = openByteCount + lingering.count * 300 + failedByteCount
         for activity in abandoned { count += activity.byteCount }
         return run.kind == .activity ? count + run.standaloneActivity.byteCount : count
     }
@@ -54,6 +54,7 @@ package struct ActivityPart: RunPart {
     }
 
     func didClose(_ change: borrowing Change) {
+        if run.state.failedActivitiesEventID > 0 { forgetFailuresOfFinishedRun() }
         guard !isEmpty else { return }
         for activity in open {
             withdraw(activity)
@@ -219,6 +220,7 @@ package struct ActivityPart: RunPart {
         let activity = run.activityMemory.open.remove(at: index)
         withdraw(activity)
         run.slot.free(activity.slot)
+        if end.eventType != .activityTaskCompleted { rememberFailure(of: activity, change) }
         let start = Temporal.ActivityTaskStartedEventAttributes(
             scheduledEventID: activity.scheduledEventID, identity: activity.identity, requestID: activity.requestID,
             attempt: activity.attempt, lastFailure: activity.lastFailure)
@@ -279,6 +281,7 @@ package struct ActivityPart: RunPart {
         modify(index) { $0.cancelRequestedEventID = requestedID }
         // A worker that has it hears of it by its next heartbeat.
         guard !self[index].isStarted else { return }
+        rememberFailure(of: self[index], change)
         withdraw(run.activityMemory.open.remove(at: index))
         run.buffer(
             .activityTaskCanceled(
@@ -341,16 +344,5 @@ package struct ActivityPart: RunPart {
             || run.state.bufferedEvents.contains { $0.attributes?.endedActivity == scheduledEventID }
             // Scheduled by the same completion: its id is known by counting.
             || schedulesMore && scheduledEventID > run.history.count
-    }
-}
-
-extension ActivityPart {
-    /// Repeats the start or the end of an activity that was open at the point of a repair, so that it does not run again.
-    func reapply(outcome event: Temporal.HistoryEvent, _ startedIDs: inout StartedEventIDs, _ change: borrowing Change)
-    {
-        guard let attributes = event.attributes, let index = attributes.reportedStep.flatMap(open.index(ofEvent:))
-        else { return }
-        if attributes.endedActivity != nil { _ = run.activityMemory.open.remove(at: index) }
-        run.appendLinked(attributes, &startedIDs, change, time: event.eventTime)
     }
 }

@@ -112,7 +112,9 @@ extension ActivityPart {
     func attemptIndex(_ target: ActivityTarget, _ rules: Rules, mayWait: Bool = false) throws(ExecutionRejection) -> Int
     {
         let index = target.token.map(activityIndex(of:)) ?? run.activityMemory.open.index(of: target.activityID, rules)
-        guard let index, mayWait || self[index].isStarted else {
+        guard let index, mayWait || self[index].isStarted,
+            target.originRunID.isEmpty || target.originRunID == run.reset.origin(ofEvent: self[index].scheduledEventID)
+        else {
             throw .notFound("invalid activityID or activity already timed out or completed")
         }
         return index
@@ -158,7 +160,9 @@ extension ActivityPart {
         return Temporal.PollActivityTaskQueueResponse(
             taskToken: token.encoded(), workflowNamespace: run.namespaceName,
             workflowType: run.kind == .workflow ? run.request.workflowType : nil,
-            workflowExecution: run.kind == .workflow ? run.execution : .init(),
+            workflowExecution: run.kind == .workflow
+                ? .init(workflowID: run.request.workflowID, runID: run.reset.origin(ofEvent: token.scheduledEventID))
+                : .init(),
             activityType: activity.attributes.activityType, activityID: activity.attributes.activityID,
             header: scheduled.header, input: scheduled.input, heartbeatDetails: activity.heartbeatDetails,
             scheduledTime: .init(milliseconds: activity.scheduledMilliseconds),

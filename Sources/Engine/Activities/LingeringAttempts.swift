@@ -56,7 +56,8 @@ extension ExecutionMachine {
         func isMeant(_ attempt: LingeringAttempt) -> Bool {
             target.token?.isSame(as: attempt.token) ?? attempt.activityID.isExactly(target.activityID)
         }
-        guard rules.keepsLingeringAttempts, let run = Target(target).name(in: scope.number).flatMap(lookUp),
+        guard rules.keepsLingeringAttempts, target.originRunID.isEmpty,
+            let run = Target(target).name(in: scope.number).flatMap(lookUp),
             run.namespace === scope, let index = run.state.lingeringAttempts.firstIndex(where: isMeant)
         else { return false }
         update(run, &change) { run, change in

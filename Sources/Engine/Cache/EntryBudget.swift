@@ -28,7 +28,7 @@ extension Execution {
         var count = history.byteCount + openByteCount + signals.idByteCount + updates.waitingByteCount
         for event in state.bufferedEvents { count += event.attributes?.payloadByteCount ?? 0 }
         for activity in activities.abandoned { count += activity.byteCount }
-        return count
+        return count + activities.failedByteCount
     }
 }
 

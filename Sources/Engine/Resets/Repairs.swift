@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -22,7 +23,56 @@ extension Repair {
     }
 }
 
+extension ResetPart {
+    /// The run id that the attempts of this activity see.
+    func origin(ofEvent eventID: Int64) -> String {
+        run.state.origins.first { eventID < $0.end }?.runID ?? run.state.runID
+    }
+
+    /// The steps that the new run takes over continue as their next attempts would have.
+    func passSteps(to next: inout ExecutionState, _ repair: Repair, before pointID: Int64) {
+        run.activities.pass(toRepair: &next, repair, before: pointID)
+        next.origins = run.state.origins.continued(by: run.state.runID, upTo: pointID)
+        guard let function = run.state.function else { return }
+        next.function?.keyOrigins = function.keyOrigins.continued(
+            by: function.hasUniqueKeys ? run.state.runID : run.id.description, upTo: Int64(repair.keptKeyCount))
+    }
+}
+
+extension [Origin] {
+    /// The origins of a run that takes over the steps before `end` from the run that has these origins.
+    fileprivate func continued(by runID: String, upTo end: Int64) -> Self {
+        guard end > 0 else { return [] }
+        return filter { $0.end < end } + [Origin(runID: first { $0.end >= end }?.runID ?? runID, end: end)]
+    }
+}
+
+extension EventLog {
+    /// The first events, with blanks in the places of some. The others must keep their ids: Go's SDK derives the ids of activities
+    /// and timers from them.
+    func prefix(through last: Int64, blanking ids: Set<Int64>) -> EventLog {
+        guard !ids.isEmpty else { return prefix(through: last) }
+        var bytes: [UInt8] = []
+        for id in stride(from: 1, through: last, by: 1) {
+            guard id > 1, ids.contains(id), let old = event(id) else {
+                bytes += slice(from: id, through: id)
+                continue
+            }
+            EventAttributes.blank.append(
+                to: &bytes, id: id, at: old.eventTime?.milliseconds ?? 0, index: LogIndex(UInt64(clamping: old.taskID)))
+        }
+        return EventLog(bytes) ?? EventLog()
+    }
+}
+
 extension EventAttributes {
+    static let blankIdentity = "a repair has removed this event"
+
+    /// A change of no option. It has `worker_may_ignore`, so SDKs skip it, whether they know its type or not.
+    fileprivate static var blank: Self {
+        .workflowExecutionOptionsUpdatedEventAttributes(.init(identity: blankIdentity))
+    }
+
     /// If the event reports the start or the end of a step, the id of the event that began the step.
     package var reportedStep: Int64? {
         if case .activityTaskStartedEventAttributes(let start) = self { return start.scheduledEventID }

@@ -40,8 +40,11 @@ struct Resets {
         let children = findChildren(of: base, for: reset, in: engine.scope, engine.lookUp)
         if let lost = children.lost { throw .resultUnknown(ofChild: lost) }
         try requireRoom(for: chain, request, isRepair: repair(in: reset) != nil, by: change.principal)
-        var restored = base.reset.restored(before: finishID, reset, change)
+        let resumed = engine.rules.resumesSteps ? reset.repair : nil
+        let kept = base.history.prefix(through: finishID - 1, blanking: Set(resumed?.blankedEventIDs ?? []))
+        var restored = base.reset.restored(from: kept, reset, change)
         repair(in: reset)?.renewOperations(in: &restored, change)
+        if let resumed { base.reset.passSteps(to: &restored, resumed, before: finishID) }
         try base.slot.give(to: &restored, replacing: newest, engine.rules)
         let optionEvents = try restored.takeOptions(of: base.state, request, in: engine.scope)
         // The run's parent may have been reset since.
@@ -71,7 +74,7 @@ struct Resets {
             }
         }
         let run = engine.insert(restored, change)
-        run.history = base.history.prefix(through: finishID - 1)
+        run.history = kept
         run.swift.followHistory()
         ExternalPayloads(run: run).count(inheritedFrom: base)
         run.state.limitsBox = base.state.limitsBox
@@ -80,6 +83,7 @@ struct Resets {
         return engine.update(run, &change) { run, change in
             if !run.isSwiftWorkflow { run.reset.failTask(at: point, of: base, request.reason, change) }
             reapplyEvents(of: chain, from: finishID, to: run, reset, change)
+            if resumed != nil { run.activities.endCancelled(change) }
             for answer in base.outbox.lateAnswers { run.reset.reapply(answer: answer, change) }
             if run.isSwiftWorkflow { run.swift.cancelWaitTimers(change) }
             for (event, links) in optionEvents { run.append(event, change, links: links) }
@@ -239,18 +243,18 @@ struct Resets {
 extension Execution { package var reset: ResetPart { ResetPart(run: self) } }
 
 /// The reset points of a run, and what a reset does to the old run and to the new one.
-/// - State: `resetPoints`, `buildPlace`.
+/// - State: `resetPoints`, `buildPlace`, `origins`.
 package struct ResetPart: RunPart {
     package let run: Execution
 
     package var points: [Temporal.ResetPointInfo] { run.state.resetPoints }
     /// The position in `points`, from 1, of the build that has completed the last workflow task.
     package var buildNumber: Int32 { run.state.buildPlace }
-    var byteCount: Int { points.count * 200 }
+    var byteCount: Int { points.count * 200 + run.state.origins.count * 64 }
 
-    /// The state that the run had just before event `finishID`. Its timeouts begin again.
+    /// The state of a run that has only these events. Its timeouts begin again.
     fileprivate func restored(
-        before finishID: Int64, _ reset: ExecutionCommand.Reset, _ change: borrowing Change
+        from history: EventLog, _ reset: ExecutionCommand.Reset, _ change: borrowing Change
     ) -> ExecutionState {
         let timeout = run.request.workflowExecutionTimeout.milliseconds
         var restored = ExecutionState(
@@ -262,7 +266,8 @@ package struct ResetPart: RunPart {
             resetRequestID: reset.request.requestID, executionMilliseconds: change.now)
         restored.function = run.state.function?.successor
         if change.rules.resetsKeepRequests { run.signals.passInheritedIDs(toReset: &restored) }
-        for id in 1..<finishID { if let event = run.history.event(id) { restored.replay(event, now: change.now) } }
+        let finishID = history.nextEventID
+        for id in 1..<finishID { if let event = history.event(id) { restored.replay(event, now: change.now) } }
         restored.resetPoints = points.filter {
             $0.runID != run.state.runID || $0.firstWorkflowTaskCompletedID < finishID
         }
@@ -366,7 +371,7 @@ extension EventAttributes {
     /// Nil unless the event records a start that has found its workflow running. Other such events change options.
     var joinedStart: Temporal.WorkflowExecutionOptionsUpdatedEventAttributes? {
         guard case .workflowExecutionOptionsUpdatedEventAttributes(let options) = self, options.priority == nil,
-            options.versioningOverride.isEmpty, !options.unsetVersioningOverride
+            options.versioningOverride.isEmpty, !options.unsetVersioningOverride, options.identity != Self.blankIdentity
         else { return nil }
         return options
     }

@@ -11,3 +11,10 @@ extension Rules {
     /// A reset may be a repair, and a batch job may repair runs or pause activities. Before: these fields were unknown.
     package var hasRepairs: Bool { isLevel8 }
 }
+
+// Level 9: repairs.
+extension Rules {
+    /// A repair may remove outcomes before its point. Its steps keep their heartbeat details, idempotency keys and cancellations,
+    /// and a failed Swift step records which steps had begun. Before: they began anew, also if the workflow had cancelled them.
+    package var resumesSteps: Bool { isLevel9 }
+}

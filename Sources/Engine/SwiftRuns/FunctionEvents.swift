@@ -86,6 +86,10 @@ extension HistoryEvent {
 
     private func writePlace(to json: inout FieldWriter) {
         json.write(literal: "}")
+        if begunCount > 0 {
+            json.write(digitsOf: UInt64(begunCount))
+            json.write(literal: ",\"begun\":")
+        }
         json.write(digitsOf: UInt64(attempt))
         json.write(literal: ",\"attempt\":")
         json.write(digitsOf: epoch.rawValue)
@@ -108,13 +112,14 @@ extension HistoryEvent {
                 let place = marker.details["place"].flatMap(Payload.init(list:))
             else { return nil }
             let numbers = Self.numbers(in: place.data)
-            guard numbers.count == 3 else { return nil }
+            guard numbers.count == 3 || numbers.count == 4 else { return nil }
             self.init(
                 position: UInt32(clamping: numbers[0]), kind: kind, key: String(name[1]),
                 value: marker.details["result"].flatMap(Payload.init(list:)),
                 failure: marker.failure.isEmpty ? "" : (try? Temporal.Failure(decoding: marker.failure))?.message ?? "",
                 attempt: UInt32(clamping: numbers[2]), epoch: Epoch(numbers[1]), index: index, timeMilliseconds: time,
                 fireAtMilliseconds: 0, isPending: kind.isMessage)
+            if numbers.count == 4 { begunCount = UInt32(clamping: numbers[3]) }
         case .timerStartedEventAttributes(let timer):
             self.init(.timer, named: timer.timerID, index, time)
             fireAtMilliseconds = time + timer.startToFireTimeout.milliseconds

@@ -52,6 +52,7 @@ package struct SwiftPart: RunPart {
                     trace: TraceContext(asked.trace)),
                 ApplyContext(group: run.id.group, index: run.id.index, timeMilliseconds: run.state.startedMilliseconds))
             (begun.uuid, begun.hasUniqueKeys) = (run.state.runID, asked.hasUniqueKeys)
+            begun.keyOrigins = asked.keyOrigins.map { StepKeys.Origin(name: $0.runID, end: $0.end) }
             begun.epoch = asked.epoch
             begun.stalled = asked.stalled
             begun.isDue = run.state.firstTaskMilliseconds == 0
@@ -214,7 +215,8 @@ extension FunctionState {
     init(_ run: WorkflowRun) {
         self.init(
             version: run.version, owner: run.owner, ownerIncarnation: run.ownerIncarnation, epoch: run.epoch,
-            stalled: run.stalled, trace: run.trace?.description ?? "", hasUniqueKeys: run.hasUniqueKeys)
+            stalled: run.stalled, trace: run.trace?.description ?? "", hasUniqueKeys: run.hasUniqueKeys,
+            keyOrigins: run.keyOrigins.map { Origin(runID: $0.name, end: $0.end) })
     }
 
     /// The state of the next run, which the same owner begins.
@@ -223,6 +225,7 @@ extension FunctionState {
         next.epoch = 1
         next.stalled = ""
         next.parkedEventCount = 0
+        next.keyOrigins = []
         return next
     }
 }

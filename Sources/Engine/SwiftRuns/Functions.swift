@@ -21,7 +21,8 @@ struct SwiftCommands {
             guard checkpoint.value != nil || !checkpoint.failure.isEmpty else {
                 throw .invalid("the checkpoint has neither a value nor a failure")
             }
-            let record = HistoryEvent(checkpoint, change.context(in: engine.group))
+            var record = HistoryEvent(checkpoint, change.context(in: engine.group))
+            if engine.rules.resumesSteps { record.begunCount = checkpoint.begunCount }
             return try self.record(record, in: run, function, &change) == nil ? .recorded : .alreadyRecorded
         case .timerStart(let timer):
             let (run, function) = try owned(timer.run, timer.epoch)

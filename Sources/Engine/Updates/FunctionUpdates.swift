@@ -62,11 +62,11 @@ extension UpdatePart {
 }
 
 /// `temporal.api.update.v1.Request` as functions have it: a name, and the first argument.
-struct FunctionUpdate {
-    var name = ""
+package struct FunctionUpdate {
+    package var name = ""
     var value = Payload.null
 
-    init(_ encoded: [UInt8]) {
+    package init(_ encoded: [UInt8]) {
         guard let request = try? Temporal.Request(decoding: encoded),
             let input = try? Temporal.Input(decoding: request.input)
         else { return }

@@ -2248,6 +2248,96 @@ void   raftoral__engine__repair__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__repair__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__origin__init
+                     (Raftoral__Engine__Origin         *message)
+{
+  static const Raftoral__Engine__Origin init_value = RAFTORAL__ENGINE__ORIGIN__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__origin__get_packed_size
+                     (const Raftoral__Engine__Origin *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__origin__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__origin__pack
+                     (const Raftoral__Engine__Origin *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__origin__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__origin__pack_to_buffer
+                     (const Raftoral__Engine__Origin *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__origin__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__Origin *
+       raftoral__engine__origin__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__Origin *)
+     protobuf_c_message_unpack (&raftoral__engine__origin__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__origin__free_unpacked
+                     (Raftoral__Engine__Origin *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__origin__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__failed_activity__init
+                     (Raftoral__Engine__FailedActivity         *message)
+{
+  static const Raftoral__Engine__FailedActivity init_value = RAFTORAL__ENGINE__FAILED_ACTIVITY__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__failed_activity__get_packed_size
+                     (const Raftoral__Engine__FailedActivity *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__failed_activity__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__failed_activity__pack
+                     (const Raftoral__Engine__FailedActivity *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__failed_activity__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__failed_activity__pack_to_buffer
+                     (const Raftoral__Engine__FailedActivity *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__failed_activity__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__FailedActivity *
+       raftoral__engine__failed_activity__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__FailedActivity *)
+     protobuf_c_message_unpack (&raftoral__engine__failed_activity__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__failed_activity__free_unpacked
+                     (Raftoral__Engine__FailedActivity *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__failed_activity__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__reset_piece__init
                      (Raftoral__Engine__ResetPiece         *message)
 {
@@ -8981,7 +9071,7 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_progress__descriptor =
   (ProtobufCMessageInit) raftoral__engine__batch_progress__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__batch_variant__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__batch_variant__field_descriptors[5] =
 {
   {
     "repairs",
@@ -9019,16 +9109,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__batch_variant__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "decides_again",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchVariant, decides_again),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "steps",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__Engine__BatchVariant, n_steps),
+    offsetof(Raftoral__Engine__BatchVariant, steps),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__batch_variant__field_indices_by_name[] = {
   1,   /* field[1] = allows_repeats */
+  3,   /* field[3] = decides_again */
   2,   /* field[2] = pauses */
   0,   /* field[0] = repairs */
+  4,   /* field[4] = steps */
 };
 static const ProtobufCIntRange raftoral__engine__batch_variant__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__batch_variant__descriptor =
 {
@@ -9038,7 +9154,7 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_variant__descriptor =
   "Raftoral__Engine__BatchVariant",
   "raftoral.engine",
   sizeof(Raftoral__Engine__BatchVariant),
-  3,
+  5,
   raftoral__engine__batch_variant__field_descriptors,
   raftoral__engine__batch_variant__field_indices_by_name,
   1,  raftoral__engine__batch_variant__number_ranges,
@@ -10401,7 +10517,7 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
   (ProtobufCMessageInit) raftoral__engine__reset_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptors[7] =
 {
   {
     "previous_started_event_id",
@@ -10463,9 +10579,35 @@ static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "blanked_event_ids",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__Repair, n_blanked_event_ids),
+    offsetof(Raftoral__Engine__Repair, blanked_event_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "kept_key_count",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Repair, kept_key_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__repair__field_indices_by_name[] = {
+  5,   /* field[5] = blanked_event_ids */
   2,   /* field[2] = kept_event_ids */
+  6,   /* field[6] = kept_key_count */
   0,   /* field[0] = previous_started_event_id */
   1,   /* field[1] = retried_event_ids */
   4,   /* field[4] = was_cancel_requested */
@@ -10474,7 +10616,7 @@ static const unsigned raftoral__engine__repair__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__engine__repair__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor =
 {
@@ -10484,11 +10626,113 @@ const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor =
   "Raftoral__Engine__Repair",
   "raftoral.engine",
   sizeof(Raftoral__Engine__Repair),
-  5,
+  7,
   raftoral__engine__repair__field_descriptors,
   raftoral__engine__repair__field_indices_by_name,
   1,  raftoral__engine__repair__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__repair__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__origin__field_descriptors[2] =
+{
+  {
+    "run_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Origin, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "end",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Origin, end),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__origin__field_indices_by_name[] = {
+  1,   /* field[1] = end */
+  0,   /* field[0] = run_id */
+};
+static const ProtobufCIntRange raftoral__engine__origin__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__origin__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.Origin",
+  "Origin",
+  "Raftoral__Engine__Origin",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__Origin),
+  2,
+  raftoral__engine__origin__field_descriptors,
+  raftoral__engine__origin__field_indices_by_name,
+  1,  raftoral__engine__origin__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__origin__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__failed_activity__field_descriptors[2] =
+{
+  {
+    "scheduled_event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FailedActivity, scheduled_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "heartbeat_details",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FailedActivity, heartbeat_details),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__failed_activity__field_indices_by_name[] = {
+  1,   /* field[1] = heartbeat_details */
+  0,   /* field[0] = scheduled_event_id */
+};
+static const ProtobufCIntRange raftoral__engine__failed_activity__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__failed_activity__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.FailedActivity",
+  "FailedActivity",
+  "Raftoral__Engine__FailedActivity",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__FailedActivity),
+  2,
+  raftoral__engine__failed_activity__field_descriptors,
+  raftoral__engine__failed_activity__field_indices_by_name,
+  1,  raftoral__engine__failed_activity__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__failed_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__reset_piece__field_descriptors[3] =
@@ -11590,7 +11834,7 @@ const ProtobufCMessageDescriptor raftoral__engine__return_activity__descriptor =
   (ProtobufCMessageInit) raftoral__engine__return_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__activity_target__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__engine__activity_target__field_descriptors[5] =
 {
   {
     "token",
@@ -11640,9 +11884,22 @@ static const ProtobufCFieldDescriptor raftoral__engine__activity_target__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "origin_run_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ActivityTarget, origin_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__activity_target__field_indices_by_name[] = {
   3,   /* field[3] = activity_id */
+  4,   /* field[4] = origin_run_id */
   2,   /* field[2] = run_id */
   0,   /* field[0] = token */
   1,   /* field[1] = workflow_id */
@@ -11650,7 +11907,7 @@ static const unsigned raftoral__engine__activity_target__field_indices_by_name[]
 static const ProtobufCIntRange raftoral__engine__activity_target__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__activity_target__descriptor =
 {
@@ -11660,7 +11917,7 @@ const ProtobufCMessageDescriptor raftoral__engine__activity_target__descriptor =
   "Raftoral__Engine__ActivityTarget",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ActivityTarget),
-  4,
+  5,
   raftoral__engine__activity_target__field_descriptors,
   raftoral__engine__activity_target__field_indices_by_name,
   1,  raftoral__engine__activity_target__number_ranges,
@@ -12025,7 +12282,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[65] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[68] =
 {
   {
     "run_id",
@@ -12807,6 +13064,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "failed_activities",
+    400,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, n_failed_activities),
+    offsetof(Raftoral__Engine__ExecutionState, failed_activities),
+    &raftoral__engine__failed_activity__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failed_activities_event_id",
+    401,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, failed_activities_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "origins",
+    402,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, n_origins),
+    offsetof(Raftoral__Engine__ExecutionState, origins),
+    &raftoral__engine__origin__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -12829,6 +13122,8 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   16,   /* field[16] = expires_milliseconds */
   59,   /* field[59] = external_payload_byte_count */
   58,   /* field[58] = external_payload_count */
+  65,   /* field[65] = failed_activities */
+  66,   /* field[66] = failed_activities_event_id */
   17,   /* field[17] = first_run_id */
   15,   /* field[15] = first_task_milliseconds */
   31,   /* field[31] = function */
@@ -12844,6 +13139,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   8,   /* field[8] = next_attempt */
   56,   /* field[56] = operation */
   53,   /* field[53] = operations */
+  67,   /* field[67] = origins */
   23,   /* field[23] = outbox */
   36,   /* field[36] = outbox_milliseconds */
   37,   /* field[37] = outbox_wait_milliseconds */
@@ -12875,7 +13171,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   51,   /* field[51] = versioning */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[14 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[15 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -12891,7 +13187,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 210, 62 },
   { 220, 63 },
   { 310, 64 },
-  { 0, 65 }
+  { 400, 65 },
+  { 0, 68 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -12901,10 +13198,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  65,
+  68,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  14,  raftoral__engine__execution_state__number_ranges,
+  15,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -13204,7 +13501,7 @@ const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor 
   (ProtobufCMessageInit) raftoral__engine__attached_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[10] =
 {
   {
     "version",
@@ -13314,10 +13611,23 @@ static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "key_origins",
+    400,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__FunctionState, n_key_origins),
+    offsetof(Raftoral__Engine__FunctionState, key_origins),
+    &raftoral__engine__origin__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__function_state__field_indices_by_name[] = {
   3,   /* field[3] = epoch */
   8,   /* field[8] = has_unique_keys */
+  9,   /* field[9] = key_origins */
   1,   /* field[1] = owner */
   2,   /* field[2] = owner_incarnation */
   7,   /* field[7] = parked_event_count */
@@ -13326,11 +13636,12 @@ static const unsigned raftoral__engine__function_state__field_indices_by_name[] 
   5,   /* field[5] = trace */
   0,   /* field[0] = version */
 };
-static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 130, 8 },
-  { 0, 9 }
+  { 400, 9 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
 {
@@ -13340,10 +13651,10 @@ const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
   "Raftoral__Engine__FunctionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__FunctionState),
-  9,
+  10,
   raftoral__engine__function_state__field_descriptors,
   raftoral__engine__function_state__field_indices_by_name,
-  2,  raftoral__engine__function_state__number_ranges,
+  3,  raftoral__engine__function_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__function_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -10625,7 +10625,7 @@ const ProtobufCMessageDescriptor raftoral__next_run__descriptor =
   (ProtobufCMessageInit) raftoral__next_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[10] =
 {
   {
     "workflow_id",
@@ -10735,9 +10735,22 @@ static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "begun_count",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowCheckpoint, begun_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_checkpoint__field_indices_by_name[] = {
   7,   /* field[7] = attempt */
+  9,   /* field[9] = begun_count */
   4,   /* field[4] = epoch */
   8,   /* field[8] = failure */
   1,   /* field[1] = key */
@@ -10750,7 +10763,7 @@ static const unsigned raftoral__workflow_checkpoint__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__workflow_checkpoint__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
 {
@@ -10760,7 +10773,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
   "Raftoral__WorkflowCheckpoint",
   "raftoral",
   sizeof(Raftoral__WorkflowCheckpoint),
-  9,
+  10,
   raftoral__workflow_checkpoint__field_descriptors,
   raftoral__workflow_checkpoint__field_indices_by_name,
   1,  raftoral__workflow_checkpoint__number_ranges,

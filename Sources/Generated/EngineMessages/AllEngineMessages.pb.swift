@@ -73,6 +73,8 @@ package enum AllEngineMessages {
         BatchSelection.self,
         ListPosition.self,
         Repair.self,
+        Origin.self,
+        FailedActivity.self,
         ForgottenRuns.self,
         ForgottenRun.self,
         ChildFunction.self,

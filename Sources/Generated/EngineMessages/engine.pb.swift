@@ -2278,11 +2278,16 @@ public struct BatchVariant: ComparedByEncoding {
     public var allowsRepeats: Bool
     /// The job pauses the activities whose options its request would change.
     public var pauses: Bool
+    /// From protocol level 9 on, as is the next field.
+    public var decidesAgain: Bool
+    public var steps: [String]
 
-    public init(repairs: Bool = false, allowsRepeats: Bool = false, pauses: Bool = false) {
+    public init(repairs: Bool = false, allowsRepeats: Bool = false, pauses: Bool = false, decidesAgain: Bool = false, steps: [String] = []) {
         self.repairs = repairs
         self.allowsRepeats = allowsRepeats
         self.pauses = pauses
+        self.decidesAgain = decidesAgain
+        self.steps = steps
     }
 }
 
@@ -2303,11 +2308,15 @@ extension BatchVariant: ProtobufMessage {
         self.init(
             repairs: raw.pointee.repairs != 0,
             allowsRepeats: raw.pointee.allows_repeats != 0,
-            pauses: raw.pointee.pauses != 0)
+            pauses: raw.pointee.pauses != 0,
+            decidesAgain: raw.pointee.decides_again != 0,
+            steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.BatchVariant.steps") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.steps.reversed() { writer.text(5, element) }
+        if self.decidesAgain { writer.varint(4, self.decidesAgain ? 1 : 0) }
         if self.pauses { writer.varint(3, self.pauses ? 1 : 0) }
         if self.allowsRepeats { writer.varint(2, self.allowsRepeats ? 1 : 0) }
         if self.repairs { writer.varint(1, self.repairs ? 1 : 0) }
@@ -2977,13 +2986,20 @@ public struct Repair: ComparedByEncoding {
     /// When the repair was planned, as is the next field.
     public var wasRunning: Bool
     public var wasCancelRequested: Bool
+    /// From protocol level 9 on.
+    /// outcomes before the point. Events without an effect take their ids.
+    public var blankedEventIDs: [Int64]
+    /// Of a Swift run: the first positions, which keep their idempotency keys.
+    public var keptKeyCount: UInt32
 
-    public init(previousStartedEventID: Int64 = 0, retriedEventIDs: [Int64] = [], keptEventIDs: [Int64] = [], wasRunning: Bool = false, wasCancelRequested: Bool = false) {
+    public init(previousStartedEventID: Int64 = 0, retriedEventIDs: [Int64] = [], keptEventIDs: [Int64] = [], wasRunning: Bool = false, wasCancelRequested: Bool = false, blankedEventIDs: [Int64] = [], keptKeyCount: UInt32 = 0) {
         self.previousStartedEventID = previousStartedEventID
         self.retriedEventIDs = retriedEventIDs
         self.keptEventIDs = keptEventIDs
         self.wasRunning = wasRunning
         self.wasCancelRequested = wasCancelRequested
+        self.blankedEventIDs = blankedEventIDs
+        self.keptKeyCount = keptKeyCount
     }
 }
 
@@ -3006,16 +3022,96 @@ extension Repair: ProtobufMessage {
             retriedEventIDs: FieldReader.numbers(raw.pointee.n_retried_event_ids, raw.pointee.retried_event_ids),
             keptEventIDs: FieldReader.numbers(raw.pointee.n_kept_event_ids, raw.pointee.kept_event_ids),
             wasRunning: raw.pointee.was_running != 0,
-            wasCancelRequested: raw.pointee.was_cancel_requested != 0)
+            wasCancelRequested: raw.pointee.was_cancel_requested != 0,
+            blankedEventIDs: FieldReader.numbers(raw.pointee.n_blanked_event_ids, raw.pointee.blanked_event_ids),
+            keptKeyCount: raw.pointee.kept_key_count)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.keptKeyCount != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.keptKeyCount)) }
+        if !self.blankedEventIDs.isEmpty { let mark = writer.count; for element in self.blankedEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(6, since: mark) }
         if self.wasCancelRequested { writer.varint(5, self.wasCancelRequested ? 1 : 0) }
         if self.wasRunning { writer.varint(4, self.wasRunning ? 1 : 0) }
         if !self.keptEventIDs.isEmpty { let mark = writer.count; for element in self.keptEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(3, since: mark) }
         if !self.retriedEventIDs.isEmpty { let mark = writer.count; for element in self.retriedEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(2, since: mark) }
         if self.previousStartedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.previousStartedEventID)) }
+    }
+}
+
+/// The steps that a repair has taken over keep the id of the run that began them, because idempotency keys contain it.
+public struct Origin: ComparedByEncoding {
+    public var runID: String
+    /// The event id or position after its steps. They begin at the end of the origin before it.
+    public var end: Int64
+
+    public init(runID: String = "", end: Int64 = 0) {
+        self.runID = runID
+        self.end = end
+    }
+}
+
+extension Origin: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__Origin
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__origin__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.Origin" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__origin__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.Origin.run_id"),
+            end: raw.pointee.end)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.end != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.end)) }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
+    }
+}
+
+/// What the next attempt of an activity would have got, had there been one.
+public struct FailedActivity: ComparedByEncoding {
+    public var scheduledEventID: Int64
+    /// Empty: they were dropped for lack of room.
+    public var heartbeatDetails: [UInt8]
+
+    public init(scheduledEventID: Int64 = 0, heartbeatDetails: [UInt8] = []) {
+        self.scheduledEventID = scheduledEventID
+        self.heartbeatDetails = heartbeatDetails
+    }
+}
+
+extension FailedActivity: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__FailedActivity
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__failed_activity__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.FailedActivity" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__failed_activity__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            scheduledEventID: raw.pointee.scheduled_event_id,
+            heartbeatDetails: FieldReader.bytes(raw.pointee.heartbeat_details))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.heartbeatDetails.isEmpty { writer.bytes(2, self.heartbeatDetails) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
@@ -3679,12 +3775,15 @@ public struct ActivityTarget: ComparedByEncoding {
     public var workflowID: String
     public var runID: String
     public var activityID: String
+    /// Not empty: only an activity that a repair has taken over from this run. From protocol level 9 on.
+    public var originRunID: String
 
-    public init(token: TaskToken? = nil, workflowID: String = "", runID: String = "", activityID: String = "") {
+    public init(token: TaskToken? = nil, workflowID: String = "", runID: String = "", activityID: String = "", originRunID: String = "") {
         self.token = token
         self.workflowID = workflowID
         self.runID = runID
         self.activityID = activityID
+        self.originRunID = originRunID
     }
 }
 
@@ -3706,11 +3805,13 @@ extension ActivityTarget: ProtobufMessage {
             token: try FieldReader.message(raw.pointee.token),
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.ActivityTarget.workflow_id"),
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.ActivityTarget.run_id"),
-            activityID: try FieldReader.text(raw.pointee.activity_id, "raftoral.engine.ActivityTarget.activity_id"))
+            activityID: try FieldReader.text(raw.pointee.activity_id, "raftoral.engine.ActivityTarget.activity_id"),
+            originRunID: try FieldReader.text(raw.pointee.origin_run_id, "raftoral.engine.ActivityTarget.origin_run_id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.originRunID.isEmpty { writer.text(5, self.originRunID) }
         if !self.activityID.isEmpty { writer.text(4, self.activityID) }
         if !self.runID.isEmpty { writer.text(3, self.runID) }
         if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
@@ -4029,12 +4130,19 @@ public struct ExecutionState: ComparedByEncoding {
     /// The last completions from other groups that its chain has taken.
     public var takenDeliveries: [Int64]
     public var standalone: Optional<Standalone>
+    /// From protocol level 9 on.
+    /// only those that had heartbeat details.
+    public var failedActivities: [FailedActivity]
+    /// The list is complete for the activities that ended from this event on; 0: for none.
+    public var failedActivitiesEventID: Int64
+    /// Of its activities, by the ids of their events.
+    public var origins: [Origin]
     /// How often entries have changed the run.
     public var transitionCount: Int64
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -4097,6 +4205,9 @@ public struct ExecutionState: ComparedByEncoding {
         self.callbacks = callbacks
         self.takenDeliveries = takenDeliveries
         self.standalone = standalone
+        self.failedActivities = failedActivities
+        self.failedActivitiesEventID = failedActivitiesEventID
+        self.origins = origins
         self.transitionCount = transitionCount
         self.buildPlace = buildPlace
     }
@@ -4198,12 +4309,18 @@ extension ExecutionState: ProtobufMessage {
             callbacks: try FieldReader.list(raw.pointee.n_callbacks, raw.pointee.callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.callbacks") },
             takenDeliveries: FieldReader.numbers(raw.pointee.n_taken_deliveries, raw.pointee.taken_deliveries),
             standalone: try Standalone.load(raw),
+            failedActivities: try FieldReader.list(raw.pointee.n_failed_activities, raw.pointee.failed_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.failed_activities") },
+            failedActivitiesEventID: raw.pointee.failed_activities_event_id,
+            origins: try FieldReader.list(raw.pointee.n_origins, raw.pointee.origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.origins") },
             transitionCount: raw.pointee.transition_count,
             buildPlace: raw.pointee.build_place)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.origins.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(402, since: mark) } }
+        if self.failedActivitiesEventID != 0 { writer.varint(401, UInt64(truncatingIfNeeded: self.failedActivitiesEventID)) }
+        for element in self.failedActivities.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(400, since: mark) } }
         for element in self.remoteOutbox.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(310, since: mark) } }
         if !self.takenDeliveries.isEmpty { let mark = writer.count; for element in self.takenDeliveries.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(220, since: mark) }
         if self.groupID.rawValue != 0 { writer.varint(210, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
@@ -4533,8 +4650,10 @@ public struct FunctionState: ComparedByEncoding {
     public var parkedEventCount: Int64
     /// The idempotency keys of its steps follow from its UUID, not from its log index.
     public var hasUniqueKeys: Bool
+    /// By positions. From protocol level 9 on.
+    public var keyOrigins: [Origin]
 
-    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0, hasUniqueKeys: Bool = false) {
+    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0, hasUniqueKeys: Bool = false, keyOrigins: [Origin] = []) {
         self.version = version
         self.owner = owner
         self.ownerIncarnation = ownerIncarnation
@@ -4544,6 +4663,7 @@ public struct FunctionState: ComparedByEncoding {
         self.timeoutReason = timeoutReason
         self.parkedEventCount = parkedEventCount
         self.hasUniqueKeys = hasUniqueKeys
+        self.keyOrigins = keyOrigins
     }
 }
 
@@ -4570,11 +4690,13 @@ extension FunctionState: ProtobufMessage {
             trace: try FieldReader.text(raw.pointee.trace, "raftoral.engine.FunctionState.trace"),
             timeoutReason: try FieldReader.text(raw.pointee.timeout_reason, "raftoral.engine.FunctionState.timeout_reason"),
             parkedEventCount: raw.pointee.parked_event_count,
-            hasUniqueKeys: raw.pointee.has_unique_keys != 0)
+            hasUniqueKeys: raw.pointee.has_unique_keys != 0,
+            keyOrigins: try FieldReader.list(raw.pointee.n_key_origins, raw.pointee.key_origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.FunctionState.key_origins") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.keyOrigins.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(400, since: mark) } }
         if self.hasUniqueKeys { writer.varint(130, self.hasUniqueKeys ? 1 : 0) }
         if self.parkedEventCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.parkedEventCount)) }
         if !self.timeoutReason.isEmpty { writer.text(7, self.timeoutReason) }

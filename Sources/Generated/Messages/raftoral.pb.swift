@@ -2662,8 +2662,10 @@ extension Command {
         public var failure: String
         /// From 1: the attempt that gave the result.
         public var attempt: UInt32
+        /// Only with a failure: the positions that the code had reached by then. From protocol level 9 on.
+        public var begunCount: UInt32
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0) {
             self.run = run
             self.epoch = epoch
             self.position = position
@@ -2672,6 +2674,7 @@ extension Command {
             self.value = value
             self.failure = failure
             self.attempt = attempt
+            self.begunCount = begunCount
         }
     }
 }
@@ -2689,11 +2692,13 @@ extension Command.Checkpoint: ProtobufMapped {
             key: try FieldReader.text(raw.pointee.key, "raftoral.WorkflowCheckpoint.key"),
             value: try FieldReader.message(raw.pointee.value),
             failure: try FieldReader.text(raw.pointee.failure, "raftoral.WorkflowCheckpoint.failure"),
-            attempt: raw.pointee.attempt)
+            attempt: raw.pointee.attempt,
+            begunCount: raw.pointee.begun_count)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.begunCount != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.begunCount)) }
         if !self.failure.isEmpty { writer.text(9, self.failure) }
         if self.attempt != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.attempt)) }
         if self.kind.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.kind.rawValue)) }

@@ -1,3 +1,5 @@
+import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
@@ -13,8 +15,13 @@ enum RepairScenario {
         var firstRunIDs: Set<String> = []
         for id in ids { script.call(client.startRequest(id)) { firstRunIDs.insert($0.runID) } }
         script.serveWorkflows { decide($0.events, queue: name) }
+        var firstRuns: [String: LogIndex] = [:]
         script.serveActivities(on: name) { task in
-            let isFirstRun = firstRunIDs.contains(task.workflowExecution?.runID ?? "")
+            // Only the token tells the runs apart.
+            let (runID, run) = (task.workflowExecution?.runID ?? "", try? TaskToken(decoding: task.taskToken).run)
+            script.require(firstRunIDs.contains(runID), "a retried activity sees another run id")
+            if firstRuns[runID] == nil { firstRuns[runID] = run }
+            let isFirstRun = firstRuns[runID] == run
             script.require(isFirstRun || task.activityID == "fails", "a completed activity runs again")
             answer(task, fails: isFirstRun && task.activityID == "fails", client)
         }

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralProtobuf
@@ -163,8 +164,10 @@ extension TemporalService {
         _ heartbeat: ExecutionCommand.Heartbeat, for call: any ServiceCall,
         response: @escaping (_ isCancelRequested: Bool, _ isPaused: Bool, _ isReset: Bool) -> any WireMessage
     ) {
-        dispatcher.propose(.heartbeat(heartbeat), in: namespace, by: call.principal) {
-            [token = heartbeat.target.token] in
+        func command(_ target: ActivityTarget) -> ExecutionCommand {
+            .heartbeat(target: target, details: heartbeat.details, identity: heartbeat.identity)
+        }
+        report(about: heartbeat.target, command, by: call.principal) { [token = heartbeat.target.token] in
             guard let result = succeeded($0, of: token, call) else { return }
             guard case .heartbeat(let isCancelRequested, let isPaused, let isReset) = result else {
                 return call.fail(.internalError, "unexpected \(result)")
@@ -178,14 +181,17 @@ extension TemporalService {
         _ target: ActivityTarget, as outcome: ActivityOutcome, _ content: [UInt8], _ heartbeatDetails: [UInt8] = [],
         by identity: String, _ call: any ServiceCall, response: (([UInt8]) -> any WireMessage)? = nil
     ) {
-        let end = ExecutionCommand.endActivity(
-            target: target, identity: identity, outcome: outcome, content: content, heartbeatDetails: heartbeatDetails)
+        func command(_ target: ActivityTarget) -> ExecutionCommand {
+            .endActivity(
+                target: target, identity: identity, outcome: outcome, content: content,
+                heartbeatDetails: heartbeatDetails)
+        }
         guard let response, content.count > runLimits.payloadByteCount else {
-            return dispatcher.propose(end, in: namespace, by: call.principal) { [token = target.token] result in
+            return report(about: target, command, by: call.principal) { [token = target.token] result in
                 if succeeded(result, of: token, call) != nil { call.respond([]) }
             }
         }
-        dispatcher.propose(end, in: namespace) { result in
+        report(about: target, command, by: []) { result in
             guard succeeded(result, of: target.token, call) != nil else { return }
             // The run may have begun with a higher limit.
             let run =
@@ -193,6 +199,25 @@ extension TemporalService {
                 ?? engine.run(workflowID: target.workflowID, runID: target.runID, in: namespaceNumber)
             if let run, content.count <= run.limits.payloadByteCount { return call.respond([]) }
             call.respond(response(Temporal.Failure.tooLarge(content, isRetryable: false).encoded()).encoded())
+        }
+    }
+
+    /// An activity that a repair has taken over still sees the id of the run that began it. So a report with that id is passed to the
+    /// newest run.
+    private func report(
+        about target: ActivityTarget, _ command: @escaping (ActivityTarget) -> ExecutionCommand, by principal: [UInt8],
+        completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
+    ) {
+        guard !target.runID.isEmpty, !target.workflowID.isEmpty, engine.rules.resumesSteps else {
+            return dispatcher.propose(command(target), in: namespace, by: principal, completion: completion)
+        }
+        dispatcher.propose(command(target), in: namespace, by: principal) { first in
+            guard case .success(.refused(.notFound)) = first else { return completion(first) }
+            let newest = ActivityTarget(
+                workflowID: target.workflowID, activityID: target.activityID, originRunID: target.runID)
+            dispatcher.propose(command(newest), in: namespace, by: principal) { second in
+                if case .success(.refused(.notFound)) = second { completion(first) } else { completion(second) }
+            }
         }
     }
 }

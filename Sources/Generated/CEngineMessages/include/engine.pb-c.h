@@ -85,6 +85,8 @@ typedef struct Raftoral__Engine__UpdateExecution Raftoral__Engine__UpdateExecuti
 typedef struct Raftoral__Engine__ResetExecution Raftoral__Engine__ResetExecution;
 typedef struct Raftoral__Engine__ResetExecution__LastChildRunsEntry Raftoral__Engine__ResetExecution__LastChildRunsEntry;
 typedef struct Raftoral__Engine__Repair Raftoral__Engine__Repair;
+typedef struct Raftoral__Engine__Origin Raftoral__Engine__Origin;
+typedef struct Raftoral__Engine__FailedActivity Raftoral__Engine__FailedActivity;
 typedef struct Raftoral__Engine__ResetPiece Raftoral__Engine__ResetPiece;
 typedef struct Raftoral__Engine__ForgottenRuns Raftoral__Engine__ForgottenRuns;
 typedef struct Raftoral__Engine__ForgottenRun Raftoral__Engine__ForgottenRun;
@@ -1483,10 +1485,16 @@ struct  Raftoral__Engine__BatchVariant
    * the job pauses the activities whose options its request would change
    */
   protobuf_c_boolean pauses;
+  /*
+   * from protocol level 9 on, as is the next field
+   */
+  protobuf_c_boolean decides_again;
+  size_t n_steps;
+  char **steps;
 };
 #define RAFTORAL__ENGINE__BATCH_VARIANT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_variant__descriptor) \
-    , 0, 0, 0 }
+    , 0, 0, 0, 0, 0,NULL }
 
 
 /*
@@ -1938,10 +1946,56 @@ struct  Raftoral__Engine__Repair
    */
   protobuf_c_boolean was_running;
   protobuf_c_boolean was_cancel_requested;
+  /*
+   * From protocol level 9 on.
+   */
+  /*
+   * outcomes before the point. Events without an effect take their ids
+   */
+  size_t n_blanked_event_ids;
+  int64_t *blanked_event_ids;
+  /*
+   * of a Swift run: the first positions, which keep their idempotency keys
+   */
+  uint32_t kept_key_count;
 };
 #define RAFTORAL__ENGINE__REPAIR__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__repair__descriptor) \
-    , 0, 0,NULL, 0,NULL, 0, 0 }
+    , 0, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0 }
+
+
+/*
+ * The steps that a repair has taken over keep the id of the run that began them, because idempotency keys contain it.
+ */
+struct  Raftoral__Engine__Origin
+{
+  ProtobufCMessage base;
+  char *run_id;
+  /*
+   * the event id or position after its steps. They begin at the end of the origin before it
+   */
+  int64_t end;
+};
+#define RAFTORAL__ENGINE__ORIGIN__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__origin__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * What the next attempt of an activity would have got, had there been one.
+ */
+struct  Raftoral__Engine__FailedActivity
+{
+  ProtobufCMessage base;
+  int64_t scheduled_event_id;
+  /*
+   * empty: they were dropped for lack of room
+   */
+  ProtobufCBinaryData heartbeat_details;
+};
+#define RAFTORAL__ENGINE__FAILED_ACTIVITY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__failed_activity__descriptor) \
+    , 0, {0,NULL} }
 
 
 /*
@@ -2233,10 +2287,14 @@ struct  Raftoral__Engine__ActivityTarget
   char *workflow_id;
   char *run_id;
   char *activity_id;
+  /*
+   * not empty: only an activity that a repair has taken over from this run. From protocol level 9 on
+   */
+  char *origin_run_id;
 };
 #define RAFTORAL__ENGINE__ACTIVITY_TARGET__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__activity_target__descriptor) \
-    , NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__Engine__EndActivity
@@ -2557,6 +2615,23 @@ struct  Raftoral__Engine__ExecutionState
   size_t n_taken_deliveries;
   int64_t *taken_deliveries;
   /*
+   * From protocol level 9 on.
+   */
+  /*
+   * only those that had heartbeat details
+   */
+  size_t n_failed_activities;
+  Raftoral__Engine__FailedActivity **failed_activities;
+  /*
+   * the list is complete for the activities that ended from this event on; 0: for none
+   */
+  int64_t failed_activities_event_id;
+  /*
+   * of its activities, by the ids of their events
+   */
+  size_t n_origins;
+  Raftoral__Engine__Origin **origins;
+  /*
    * how often entries have changed the run
    */
   int64_t transition_count;
@@ -2580,7 +2655,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -2678,10 +2753,15 @@ struct  Raftoral__Engine__FunctionState
    * the idempotency keys of its steps follow from its UUID, not from its log index
    */
   protobuf_c_boolean has_unique_keys;
+  /*
+   * by positions. From protocol level 9 on
+   */
+  size_t n_key_origins;
+  Raftoral__Engine__Origin **key_origins;
 };
 #define RAFTORAL__ENGINE__FUNCTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__function_state__descriptor) \
-    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL }
 
 
 /*
@@ -4124,6 +4204,44 @@ Raftoral__Engine__Repair *
 void   raftoral__engine__repair__free_unpacked
                      (Raftoral__Engine__Repair *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__Origin methods */
+void   raftoral__engine__origin__init
+                     (Raftoral__Engine__Origin         *message);
+size_t raftoral__engine__origin__get_packed_size
+                     (const Raftoral__Engine__Origin   *message);
+size_t raftoral__engine__origin__pack
+                     (const Raftoral__Engine__Origin   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__origin__pack_to_buffer
+                     (const Raftoral__Engine__Origin   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__Origin *
+       raftoral__engine__origin__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__origin__free_unpacked
+                     (Raftoral__Engine__Origin *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__FailedActivity methods */
+void   raftoral__engine__failed_activity__init
+                     (Raftoral__Engine__FailedActivity         *message);
+size_t raftoral__engine__failed_activity__get_packed_size
+                     (const Raftoral__Engine__FailedActivity   *message);
+size_t raftoral__engine__failed_activity__pack
+                     (const Raftoral__Engine__FailedActivity   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__failed_activity__pack_to_buffer
+                     (const Raftoral__Engine__FailedActivity   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__FailedActivity *
+       raftoral__engine__failed_activity__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__failed_activity__free_unpacked
+                     (Raftoral__Engine__FailedActivity *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ResetPiece methods */
 void   raftoral__engine__reset_piece__init
                      (Raftoral__Engine__ResetPiece         *message);
@@ -5244,6 +5362,12 @@ typedef void (*Raftoral__Engine__ResetExecution_Closure)
 typedef void (*Raftoral__Engine__Repair_Closure)
                  (const Raftoral__Engine__Repair *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__Origin_Closure)
+                 (const Raftoral__Engine__Origin *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__FailedActivity_Closure)
+                 (const Raftoral__Engine__FailedActivity *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__ResetPiece_Closure)
                  (const Raftoral__Engine__ResetPiece *message,
                   void *closure_data);
@@ -5464,6 +5588,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__update_execution__desc
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__last_child_runs_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__origin__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__failed_activity__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_piece__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__forgotten_runs__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__forgotten_run__descriptor;

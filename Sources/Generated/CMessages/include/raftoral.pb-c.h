@@ -1527,10 +1527,14 @@ struct  Raftoral__WorkflowCheckpoint
    * from 1: the attempt that gave the result
    */
   uint32_t attempt;
+  /*
+   * only with a failure: the positions that the code had reached by then. From protocol level 9 on
+   */
+  uint32_t begun_count;
 };
 #define RAFTORAL__WORKFLOW_CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_checkpoint__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Raftoral__OwnerChange

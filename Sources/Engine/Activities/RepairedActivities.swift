@@ -1,0 +1,92 @@
+import RaftoralEngineMessages
+import RaftoralTemporalMessages
+
+// A repair gives an activity what its next attempt would have got. The history has no heartbeat details, so the run keeps those of
+// its failed activities.
+extension ActivityPart {
+    /// What a run knows of the heartbeat details of an activity that has not completed.
+    package enum Progress {
+        case nothing, kept, lost
+        /// The activity ended below protocol level 9, on the source of an import, or before a reset.
+        case unknown
+    }
+
+    /// Failed activities whose heartbeat details a run keeps for a repair.
+    static let failedActivityCountMax = 2_000
+    /// Heartbeat details that a run keeps for a repair, besides those of its last failed activity. The oldest are dropped first.
+    static let failedDetailsByteCountMax = 1 << 20
+
+    var failedByteCount: Int { run.state.failedActivities.reduce(0) { $0 + 32 + $1.heartbeatDetails.count } }
+
+    func rememberFailure(of activity: PendingActivity, _ change: borrowing Change) {
+        guard change.rules.resumesSteps else { return }
+        if run.state.failedActivitiesEventID == 0 { run.state.failedActivitiesEventID = run.history.nextEventID }
+        guard !activity.heartbeatDetails.isEmpty else { return }
+        if run.state.failedActivities.count >= Self.failedActivityCountMax {
+            run.state.failedActivities.removeFirst()
+            run.state.failedActivitiesEventID = run.history.nextEventID
+        }
+        var byteCount = 0
+        for index in run.state.failedActivities.indices.reversed() {
+            byteCount += run.state.failedActivities[index].heartbeatDetails.count
+            if byteCount > Self.failedDetailsByteCountMax { run.state.failedActivities[index].heartbeatDetails = [] }
+        }
+        run.state.failedActivities.append(
+            FailedActivity(scheduledEventID: activity.scheduledEventID, heartbeatDetails: activity.heartbeatDetails))
+    }
+
+    /// No repair follows such an end.
+    func forgetFailuresOfFinishedRun() {
+        guard [.completed, .continuedAsNew, .canceled].contains(run.state.status) else { return }
+        run.state.failedActivities = []
+        run.state.failedActivitiesEventID = 0
+    }
+
+    /// The activities that are open, or were when the run ended.
+    package var unfinished: [PendingActivity] { Array(open) + abandoned }
+
+    /// - Parameter endID: the event that has ended the activity.
+    package func progress(ofFailed scheduledID: Int64, endID: Int64) -> Progress {
+        if let failed = run.state.failedActivities.last(where: { $0.scheduledEventID == scheduledID }) {
+            return failed.heartbeatDetails.isEmpty ? .lost : .kept
+        }
+        let firstID = run.state.failedActivitiesEventID
+        return firstID > 0 && endID >= firstID ? .nothing : .unknown
+    }
+
+    /// - Parameter pointID: the new run has the events before this one.
+    func pass(toRepair next: inout ExecutionState, _ repair: Repair, before pointID: Int64) {
+        var details: [Int64: [UInt8]] = [:]
+        for failed in run.state.failedActivities { details[failed.scheduledEventID] = failed.heartbeatDetails }
+        for activity in unfinished { details[activity.scheduledEventID] = activity.heartbeatDetails }
+        for index in next.activities.indices {
+            next.activities[index].heartbeatDetails = details[next.activities[index].scheduledEventID] ?? []
+        }
+        let retried = Set(repair.retriedEventIDs)
+        next.failedActivities = run.state.failedActivities.filter {
+            $0.scheduledEventID < pointID && !retried.contains($0.scheduledEventID)
+        }
+        next.failedActivitiesEventID = min(run.state.failedActivitiesEventID, pointID)
+    }
+
+    /// Repeats the start or the end of an activity that was open at the point of a repair, so that it does not run again.
+    func reapply(outcome event: Temporal.HistoryEvent, _ startedIDs: inout StartedEventIDs, _ change: borrowing Change)
+    {
+        guard let attributes = event.attributes, let index = attributes.reportedStep.flatMap(open.index(ofEvent:))
+        else { return }
+        if attributes.endedActivity != nil { _ = run.activityMemory.open.remove(at: index) }
+        run.appendLinked(attributes, &startedIDs, change, time: event.eventTime)
+    }
+
+    /// Ends the activities that the workflow had cancelled before the point of its repair. Their attempts belong to the old run.
+    func endCancelled(_ change: borrowing Change) {
+        for activity in Array(open) where activity.cancelRequestedEventID > 0 {
+            guard let index = open.index(ofEvent: activity.scheduledEventID) else { continue }
+            _ = run.activityMemory.open.remove(at: index)
+            run.append(
+                .activityTaskCanceled(
+                    latestCancelRequestedEventID: activity.cancelRequestedEventID,
+                    scheduledEventID: activity.scheduledEventID, identity: ExecutionMachine.identity), change)
+        }
+    }
+}

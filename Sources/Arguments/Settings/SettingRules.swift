@@ -3,7 +3,8 @@ struct SettingRules {
     /// Meant for one command. Left in a file or a shell, they would delete data or drop later requests.
     static let oneTimeFlags: Set = [
         "force", "yes", "move", "finish", "request-id", "retention", "export", "old-cluster-is-down", "held", "undo",
-        "allow-repeats", "like", "update-id", "clear", "cut", "only-group", "join", "empty-group",
+        "allow-repeats", "decide-again", "step", "like", "update-id", "clear", "cut", "only-group", "join",
+        "empty-group",
     ]
     /// They may be repeated, and a comma can be part of one value.
     private static let freeTextFlags: Set = [

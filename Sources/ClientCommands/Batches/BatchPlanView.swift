@@ -5,6 +5,7 @@ struct BatchPlanView: Encodable {
     var query: String
     var count, repairableCount: UInt64
     var repeatedSteps: [RepeatedStepView]
+    var changes: [ChangeView]
     var warnings: [String]
     var plans: [ResetView]
 
@@ -13,10 +14,16 @@ struct BatchPlanView: Encodable {
             request.query, answer.count, answer.repairableCount, answer.warnings
         )
         repeatedSteps = answer.repeatedSteps.map(RepeatedStepView.init)
+        changes = answer.changes.map(ChangeView.init)
         plans = answer.plans.map(ResetView.init)
         if !request.allowsRepeats, answer.plans.contains(where: \.needsRepeats) {
-            warnings.append("To include the runs in which completed steps must run again, add --allow-repeats.")
+            warnings.append("To include the runs that are skipped for a risk, add --allow-repeats.")
         }
+        guard UInt64(plans.count) < count else { return }
+        warnings.append(
+            request.allowsRepeats
+                ? "--allow-repeats also accepts the risks of the runs that this preview does not cover."
+                : "The job examines the other runs when it reaches them, and skips those with a risk.")
     }
 
     var skipsAll: Bool { count > 0 && repairableCount == 0 && UInt64(plans.count) == count }
@@ -26,7 +33,7 @@ struct BatchPlanView: Encodable {
         let sample =
             UInt64(plans.count) < count ? "the first \(plans.count) runs (\(count) match)" : "\(plans.count) runs"
         var lines = ["\(repairableCount) of \(sample) can be retried from the failed step."]
-        if repairableCount > 0 { lines += RepeatedStepView.lines(repeatedSteps) }
+        if repairableCount > 0 { lines += changes.flatMap(\.lines) }
         let skipped = plans.compactMap { plan in plan.obstacle.map { "Skips \(plan.workflowID): \($0)" } }
         lines += skipped.prefix(5)
         if skipped.count > 5 { lines.append("Skips \(skipped.count - 5) more. --dry-run --output json lists them.") }

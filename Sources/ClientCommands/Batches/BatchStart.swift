@@ -7,7 +7,7 @@ import RaftoralTemporalMessages
 
 extension BatchCommand {
     enum Action: String, Choice {
-        case terminate, cancel, signal, delete, retry, reset
+        case terminate, cancel, signal, delete, repair, retry, reset
         case resetToFirstTask = "reset-to-first-task"
         case resetToLastTask = "reset-to-last-task"
         case pauseActivities = "pause-activities"
@@ -15,15 +15,15 @@ extension BatchCommand {
         case resetActivities = "reset-activities"
         case updateActivities = "update-activities"
 
-        var isRepair: Bool { self == .retry || self == .reset }
+        var isRepair: Bool { self == .repair || self == .retry || self == .reset }
     }
 
     struct Start: ClientCommand {
         static let info = CommandInfo(
             name: "start", summary: "Start a batch job.",
             details: """
-                'retry', also called 'reset', continues each run from its own failed step. Examples:
-                  raftoral batch start retry -q "ExecutionStatus = 'Failed'" --dry-run
+                'repair', also called 'retry' and 'reset', continues each run from its own failed step. Examples:
+                  raftoral batch start repair -q "ExecutionStatus = 'Failed'" --dry-run
                   raftoral batch start cancel -q "WorkflowType = 'Import'" --reason old --yes
                 """)
 
@@ -36,7 +36,6 @@ extension BatchCommand {
         @Flag(help: "Show the progress until the job has ended.") var wait = false
         @Option(help: "Runs per second. (default: 500)", transform: Spelling.rate) var rate: Float?
         @Option(help: "An id for the job. Repeating it starts no second job.") var job: String?
-        @Flag(help: "For retry: include runs in which completed steps must run again.") var allowRepeats = false
         @Option(help: "The name of the signal.") var signal: String = ""
         @Include var arguments: InputOptions
         @Flag(help: "Terminate, cancel or delete standalone activities instead of workflows.") var activities = false
@@ -44,6 +43,7 @@ extension BatchCommand {
         @Flag(help: "For reset-activities: do not resume paused activities.") var keepPaused = false
         @Flag(help: "For update-activities: restore the original options.") var restoreOptions = false
         @Include var scope: NamespaceOption
+        @Include(title: "Options for repair") var repair: RepairFlags
         @Include(title: "Options for update-activities") var settings: ActivitySettings
         @Include var options: ClientOptions
 
@@ -55,7 +55,7 @@ extension BatchCommand {
             if activityType == "" { throw UsageError("--activity-type is empty. Omit it to select all types.") }
             try allow("--activities", activities, for: .terminate, .cancel, .delete)
             try allow("--signal or --input", !signal.isEmpty || arguments.isGiven, for: .signal)
-            try allow("--allow-repeats", allowRepeats, for: .retry, .reset)
+            try allow("--allow-repeats, --decide-again or --step", repair.isGiven, for: .repair, .retry, .reset)
             try allow("--keep-paused", keepPaused, for: .resetActivities)
             try allow(
                 "--activity-type", activityType != nil, for: .pauseActivities, .unpauseActivities, .resetActivities,
@@ -89,9 +89,10 @@ extension BatchCommand {
                 }
                 try await client.write(
                     StartBatchRepairRequest(
-                        namespace: scope.name, query: plan.query, allowsRepeats: allowRepeats, jobID: job,
+                        namespace: scope.name, query: plan.query, allowsRepeats: repair.allowRepeats, jobID: job,
                         reason: reason,
-                        identity: "raftoral", runsPerSecond: Double(rate ?? 0)))
+                        identity: "raftoral", runsPerSecond: Double(rate ?? 0), decidesAgain: repair.decideAgain,
+                        steps: repair.step))
             } else {
                 try await client.write(
                     StartBatchPauseRequest(
@@ -122,8 +123,11 @@ extension BatchCommand {
 
         private func planRepair(_ client: ClusterClient) async throws(ClientFailure) -> BatchPlanView {
             let request = PlanBatchRepairRequest(
-                namespace: scope.name, query: try await filter(client), allowsRepeats: allowRepeats)
-            return BatchPlanView(try await client.call(request), request)
+                namespace: scope.name, query: try await filter(client), allowsRepeats: repair.allowRepeats,
+                decidesAgain: repair.decideAgain, steps: repair.step)
+            let answer = try await client.call(request)
+            try RepairFlags.requireCurrentRelease(answer.changes)
+            return BatchPlanView(answer, request)
         }
 
         /// Raftoral's own jobs take a filter, and no list of ids.
@@ -148,7 +152,7 @@ extension BatchCommand {
             case .delete: return .deletionOperation(.init(identity: identity))
             case .resetToFirstTask: return .resetOperation(.init(resetType: .firstWorkflowTask, identity: identity))
             case .resetToLastTask: return .resetOperation(.init(resetType: .lastWorkflowTask, identity: identity))
-            case .retry, .reset, .pauseActivities: return nil
+            case .repair, .retry, .reset, .pauseActivities: return nil
             case .unpauseActivities:
                 return .unpauseActivitiesOperation(
                     .init(identity: identity, activity: type.isEmpty ? .matchAll(true) : .type(type)))

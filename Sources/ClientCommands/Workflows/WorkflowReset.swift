@@ -8,11 +8,12 @@ import RaftoralTemporalMessages
 extension WorkflowCommands {
     struct Reset: ClientCommand {
         static let info = CommandInfo(
-            name: "reset", summary: "Retry a workflow from its failed step, or from another point.",
+            name: "reset", summary: "Repair a workflow from its failed step, or reset it to another point.",
             details: """
-                By default, a new run continues from just before the failed step, or before the event that a non-determinism \
-                error names. The command first shows what will run again. If the workflow is running, that run is terminated.
-                """, aliases: ["retry"])
+                By default this is a repair: a new run keeps all that happened, and gives the failed steps one more attempt. \
+                After a non-determinism error it continues from before the event that the error names. The command first shows \
+                how the new run will differ. If the workflow is running, that run is terminated.
+                """, aliases: ["repair", "retry"])
 
         enum Point: String, Choice {
             case failedStep = "failed-step"
@@ -28,7 +29,7 @@ extension WorkflowCommands {
             "--event --event-id",
             help: "Reset to this event: the end of a workflow task, or a Swift step.")
         var event: Int64?
-        @Flag(help: "Retry from the failed step even if completed steps must run again.") var allowRepeats = false
+        @Include var repair: RepairFlags
         @Option(help: "With --event or --to: drop these messages if they arrived after the point.")
         var noReapply: [Message] = []
         @Option(help: "The reason, which is stored in the history.") var reason: String = ""
@@ -44,6 +45,9 @@ extension WorkflowCommands {
             if let event, event < 1 { throw UsageError("--event is the id of an event, which is at least 1.") }
             if isRepair, !noReapply.isEmpty {
                 throw UsageError("--no-reapply needs --event, --to first-task or --to last-task.")
+            }
+            if !isRepair, repair.decideAgain || !repair.step.isEmpty {
+                throw UsageError("--decide-again and --step are for a repair. Omit them, or --event and --to.")
             }
         }
 
@@ -70,10 +74,13 @@ extension WorkflowCommands {
         private func makePlan(_ client: ClusterClient) async throws(ClientFailure) -> RepairPlan {
             let run = try await client.pinnedExecution(target)
             var request = PlanRepairRequest(
-                namespace: target.namespace, workflowID: target.id, run: run.runID, allowsRepeats: allowRepeats,
-                eventID: event ?? 0)
+                namespace: target.namespace, workflowID: target.id, run: run.runID, allowsRepeats: repair.allowRepeats,
+                eventID: event ?? 0, decidesAgain: repair.decideAgain, steps: repair.step,
+                dropsSignals: noReapply.contains(.signals), dropsUpdates: noReapply.contains(.updates))
             if to != .failedStep { request.eventID = try await findTask(of: run, client) }
-            return try await client.call(request)
+            let plan = try await client.call(request)
+            if isRepair, plan.obstacle.isEmpty { try RepairFlags.requireCurrentRelease(plan.changes) }
+            return plan
         }
 
         /// Returns the event that ends the first or last completed workflow task, or else the first task that is scheduled.
@@ -103,7 +110,10 @@ extension WorkflowCommands {
         private func refusal(_ plan: RepairPlan) -> ClientFailure {
             let failure = ClientFailure(plan.obstacle)
             guard isRepair else { return failure }
-            if plan.needsRepeats, !allowRepeats { return failure.adding("To accept that, add --allow-repeats.") }
+            if plan.needsRepeats, !repair.allowRepeats {
+                return failure.adding("To accept all of that, add --allow-repeats.")
+                    .adding("To retry a step and keep the later ones, or to accept only its risk, preview --step NAME.")
+            }
             return failure.adding(
                 "To choose a point yourself, give --event or --to. The events: \(target.command("history"))")
         }
@@ -125,8 +135,9 @@ extension WorkflowCommands {
                 if isRepair {
                     let request = RepairRunRequest(
                         namespace: target.namespace, workflowID: target.id, run: plan.runID,
-                        allowsRepeats: allowRepeats,
-                        reason: reason, identity: "raftoral", requestID: UUID().uuidString)
+                        allowsRepeats: repair.allowRepeats, reason: reason, identity: "raftoral",
+                        requestID: UUID().uuidString, decidesAgain: repair.decideAgain, steps: repair.step,
+                        confirmed: plan)
                     return try await client.write(request).runID
                 }
                 let request = Temporal.ResetWorkflowExecutionRequest(
@@ -137,48 +148,13 @@ extension WorkflowCommands {
                 return try await client.write(request).runID
             } catch {
                 guard error.exit == .unavailable else { throw error }
+                if plan.changes.contains(where: { $0.effect == "revived" }) {
+                    throw ClientFailure(error.text).adding(
+                        "The repair may have stopped halfway, after some child workflows. Repeat it to continue.")
+                }
                 throw error.adding(
                     "The reset may have happened. Check before you repeat it: \(target.command("describe"))")
             }
         }
-    }
-}
-
-struct ResetView: Encodable {
-    var workflowID, runUUID, summary: String
-    var obstacle, newRunUUID: String?
-    var eventID: Int64
-    var repeatedSteps: [RepeatedStepView]
-    var keptStepCount: UInt64
-    var warnings: [String]
-
-    init(_ plan: RepairPlan) {
-        (workflowID, runUUID, summary, eventID) = (plan.workflowID, plan.runID, plan.summary, plan.eventID)
-        (keptStepCount, warnings) = (plan.keptStepCount, plan.warnings)
-        repeatedSteps = plan.repeatedSteps.map(RepeatedStepView.init)
-        obstacle = plan.obstacle.isEmpty ? nil : plan.obstacle
-    }
-
-    fileprivate var lines: [String] {
-        guard obstacle == nil || !repeatedSteps.isEmpty else { return [] }
-        var lines = ["\(workflowID), run \(runUUID): \(summary)"] + RepeatedStepView.lines(repeatedSteps)
-        lines.append("Completed steps that are kept: \(keptStepCount)")
-        return lines + warnings.map { "▲ \($0)" }
-    }
-}
-
-struct RepeatedStepView: Encodable {
-    var kind, name, outcome: String
-    var count: UInt64
-
-    init(_ step: RepeatedStep) { (kind, name, outcome, count) = (step.kind, step.name, step.outcome, step.count) }
-
-    static func lines(_ steps: [RepeatedStepView]) -> [String] {
-        guard !steps.isEmpty else { return ["Runs again: only workflow code, no recorded step"] }
-        return ["Runs again:"] + steps.map(\.line)
-    }
-
-    private var line: String {
-        "  \(kind)\(name.isEmpty ? "" : " \(name)")\(count > 1 ? " ×\(count)" : "") (\(outcome))"
     }
 }

@@ -173,22 +173,22 @@ private final class BatchRunner {
             propose(step)
             if hasReturned { proposeSteps(isReset: true) }
         }
-        func complete(_ reset: ExecutionCommand.Reset) {
+        func complete(_ reset: ExecutionCommand.Reset, for call: any ServiceCall) {
             ResetProposal(reset.request, repair: reset.repair, in: namespace, for: call, workflows, completion: finish)
                 .begin()
         }
         guard let variant, variant.repairs, reset.repair == nil, let run = reset.request.workflowExecution else {
-            return complete(reset)
+            return complete(reset, for: call)
         }
         // The plan needs other shards. Their resets are no steps of this group, but their request id keeps them from repeating.
         let session = RepairSession(
-            workflows: workflows, namespace: namespace, call: call, allowsRepeats: variant.allowsRepeats,
+            workflows: workflows, namespace: namespace, call: call, options: variant.options,
             request: reset.request)
         session.plan(run.workflowID, run: run.runID) { [principal] outcome in
             guard let outcome else { return call.fail(.notFound, "there is no workflow '\(run.workflowID)'") }
             guard case .planned(let repair) = outcome, !call.isCancelled else { return finish(with: nil) }
             guard let last = repair.resets.last else { return call.fail(.failedPrecondition, repair.plan.refusal) }
-            session.reset(children: repair.resets.dropLast(), by: principal) { complete(last) }
+            session.reset(children: repair.resets.dropLast(), by: principal) { complete(last, for: $0.call) }
         }
     }
 

@@ -26,7 +26,9 @@ struct RepairCalls {
     }
 
     func planRepair(_ call: any ServiceCall, _ request: PlanRepairRequest) {
-        let session = session(in: request.namespaceName, for: call, allowsRepeats: request.allowsRepeats)
+        guard call.accept(unless: request.options.problem) else { return }
+        var session = session(in: request.namespaceName, for: call, request.options)
+        (session.options.dropsSignals, session.options.dropsUpdates) = (request.dropsSignals, request.dropsUpdates)
         session.plan(request.workflowID, run: request.run, eventID: request.eventID) { outcome in
             guard case .planned(let repair) = outcome else { return call.failForUnknownWorkflow(request.workflowID) }
             call.respond(repair.plan)
@@ -34,14 +36,13 @@ struct RepairCalls {
     }
 
     func repairRun(_ call: any ServiceCall, _ request: RepairRunRequest) {
-        guard call.accept(unless: Self.problem(in: [request.reason, request.identity, request.requestID])) else {
-            return
-        }
+        let texts = [request.reason, request.identity, request.requestID]
+        guard call.accept(unless: Self.problem(in: texts) ?? request.options.problem) else { return }
         let reset = Temporal.ResetWorkflowExecutionRequest(
             reason: request.reason,
             requestID: request.requestID.isEmpty ? workflows.node.makeRequestID() : request.requestID,
             identity: request.identity)
-        var session = session(in: request.namespaceName, for: call, allowsRepeats: request.allowsRepeats)
+        var session = session(in: request.namespaceName, for: call, request.options)
         session.request = reset
         session.plan(request.workflowID, run: request.run) { [session] outcome in
             switch outcome {
@@ -49,7 +50,13 @@ struct RepairCalls {
             case .repeated(let runID): call.respond(RepairRunResponse(runID: runID))
             case .planned(let repair):
                 guard let last = repair.resets.last else { return call.fail(.failedPrecondition, repair.plan.refusal) }
-                session.reset(children: repair.resets.dropLast(), by: call.principal) {
+                guard request.confirmed.map(repair.plan.isCovered) != false else {
+                    return call.fail(
+                        .failedPrecondition,
+                        "workflow '\(request.workflowID)' was not reset, because it would now do more than its preview said: preview it again"
+                    )
+                }
+                session.reset(children: repair.resets.dropLast(), by: call.principal) { session in
                     session.reset(last, by: call.principal) {
                         call.respond(RepairRunResponse(runID: $0, plan: repair.plan))
                     }
@@ -59,7 +66,7 @@ struct RepairCalls {
     }
 
     func examineRelative(_ call: any ServiceCall, _ question: ExamineRelativeRequest) {
-        var session = session(in: question.namespaceName, for: call, allowsRepeats: question.allowsRepeats)
+        var session = session(in: question.namespaceName, for: call, question.options)
         session.request = (try? .init(stored: question.resetRequest)) ?? .init()
         session.inquire { planner, _ throws(StorageError) -> ExamineRelativeResponse? in
             planner.relatives.owns(question.workflowID) ? try planner.answer(question) : nil
@@ -77,9 +84,10 @@ struct RepairCalls {
         }
     }
 
-    private func session(in namespace: String, for call: any ServiceCall, allowsRepeats: Bool = false) -> RepairSession
+    private func session(in namespace: String, for call: any ServiceCall, _ options: RepairOptions = .init())
+        -> RepairSession
     {
-        RepairSession(workflows: workflows, namespace: namespace, call: call, allowsRepeats: allowsRepeats)
+        RepairSession(workflows: workflows, namespace: namespace, call: call, options: options)
     }
 
     private static func problem(in texts: [String]) -> String? {
@@ -92,11 +100,13 @@ struct RepairCalls {
 
     func planBatchRepair(_ call: any ServiceCall, _ request: PlanBatchRepairRequest) {
         let lists = VisibilityCalls(workflows: workflows)
-        guard let filter = lists.filter(request.query, call) else { return }
+        guard call.accept(unless: request.options.problem), let filter = lists.filter(request.query, call) else {
+            return
+        }
         lists.search(filter, in: request.namespaceName, for: call) { search, condition throws(StorageError) in
-            try Self.preview(search, condition.withoutSuccessors, allowsRepeats: request.allowsRepeats)
+            try Self.preview(search, condition.withoutSuccessors, request.options)
         } completion: { preview in
-            complete(preview, session(in: request.namespaceName, for: call, allowsRepeats: request.allowsRepeats))
+            complete(preview, session(in: request.namespaceName, for: call, request.options))
         }
     }
 
@@ -116,13 +126,15 @@ struct RepairCalls {
     private static func sum(_ shards: [PlanBatchRepairResponse]) -> PlanBatchRepairResponse {
         let plans = Array(interleaving: shards.map(\.plans)).prefix(previewedRunCountMax)
         let repairable = plans.filter(\.obstacle.isEmpty)
-        let sum = repairable.reduce(into: RepairPlan()) { $0.include($1) }
+        var sum = repairable.reduce(into: RepairPlan()) { $0.include($1) }
+        sum.close()
         return PlanBatchRepairResponse(
             count: shards.reduce(0) { $0 &+ $1.count }, plans: Array(plans), repairableCount: UInt64(repairable.count),
-            repeatedSteps: sum.repeatedSteps, warnings: sum.warnings)
+            repeatedSteps: sum.repeatedSteps, warnings: sum.warnings, changes: sum.changes)
     }
 
-    private static func preview(_ search: RunSearch, _ condition: Condition, allowsRepeats: Bool) throws(StorageError)
+    private static func preview(_ search: RunSearch, _ condition: Condition, _ options: RepairOptions)
+        throws(StorageError)
         -> PlanBatchRepairResponse
     {
         var (runs, byteCount): ([Execution], Int) = ([], 0)
@@ -134,7 +146,7 @@ struct RepairCalls {
         var response = PlanBatchRepairResponse(count: UInt64(clamping: try search.count(condition).values.reduce(0, +)))
         var readByteCount = 0
         for run in runs where readByteCount < previewedByteCountMax {
-            var planner = RepairPlanner(search, allowsRepeats: allowsRepeats)
+            var planner = RepairPlanner(search, options)
             response.plans.append(try planner.plan(run).plan)
             readByteCount += planner.byteCount
         }
@@ -142,14 +154,17 @@ struct RepairCalls {
     }
 
     func startBatchRepair(_ call: any ServiceCall, _ request: StartBatchRepairRequest) {
-        guard call.accept(unless: Self.problem(in: [request.reason, request.identity, request.jobID])) else { return }
+        let texts = [request.reason, request.identity, request.jobID]
+        guard call.accept(unless: Self.problem(in: texts) ?? request.options.problem) else { return }
         let job = Temporal.StartBatchOperationRequest(
             namespace: request.namespaceName, visibilityQuery: request.query, jobID: request.jobID,
             reason: request.reason,
             maxOperationsPerSecond: Float(request.runsPerSecond),
             operation: .resetOperation(.init(identity: request.identity)))
-        BatchCalls(workflows: workflows).start(
-            job, BatchVariant(repairs: true, allowsRepeats: request.allowsRepeats), for: call)
+        let variant = BatchVariant(
+            repairs: true, allowsRepeats: request.allowsRepeats, decidesAgain: request.decidesAgain,
+            steps: request.steps)
+        BatchCalls(workflows: workflows).start(job, variant, for: call)
     }
 
     func startBatchPause(_ call: any ServiceCall, _ request: StartBatchPauseRequest) {

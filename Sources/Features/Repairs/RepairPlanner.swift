@@ -35,7 +35,8 @@ struct RepairPlanner {
     let reader: RunReader
     var relatives: RemoteRelatives
     private let namespace: Namespace.Number
-    private let allowsRepeats: Bool
+    private let options: RepairOptions
+    private let milliseconds: Int64
     /// Has the reason, the identity and the request id of all resets.
     private let request: Temporal.ResetWorkflowExecutionRequest
     private var runCount = 0
@@ -43,10 +44,13 @@ struct RepairPlanner {
     /// The size of the histories that it has read.
     private(set) var byteCount = 0
 
-    init(_ search: RunSearch, allowsRepeats: Bool, request: Temporal.ResetWorkflowExecutionRequest = .init()) {
+    init(_ search: RunSearch, _ options: RepairOptions, request: Temporal.ResetWorkflowExecutionRequest = .init()) {
         reader = RunReader(search.database, group: search.scope.group)
         relatives = RemoteRelatives(in: search.scope.name, range: search.scope.range)
-        (namespace, self.allowsRepeats, self.request) = (search.scope.namespace.namespace, allowsRepeats, request)
+        namespace = search.scope.namespace.namespace
+        milliseconds = search.scope.milliseconds
+        self.options = options
+        self.request = request
     }
 
     /// The newest run of the workflow, if this same request has made it.
@@ -70,11 +74,10 @@ struct RepairPlanner {
         } catch {
             if let error = error as? StorageError { throw error }
             repair.plan.obstacle = (error as? RepairObstacle)?.text ?? "The run cannot be read: \(error)."
-            repair.resets = []
         }
-        if level == 0, !relatives.questions.isEmpty {
-            (repair.plan.obstacle, repair.resets) = (RemoteRelatives.obstacle, [])
-        }
+        if level == 0, repair.plan.obstacle.isEmpty { repair.plan.decide(allowsRepeats: options.allowsRepeats) }
+        if level == 0, !relatives.questions.isEmpty { repair.plan.obstacle = RemoteRelatives.obstacle }
+        if !repair.plan.obstacle.isEmpty { repair.resets = [] }
         return repair
     }
 
@@ -109,8 +112,8 @@ struct RepairPlanner {
     {
         let question = ExamineRelativeRequest(
             namespace: relatives.namespace, workflowID: relative.workflowID, run: relative.runID,
-            initiatedEventID: eventID, level: UInt32(clamping: level), allowsRepeats: allowsRepeats,
-            resetRequest: request.encoded())
+            initiatedEventID: eventID, level: UInt32(clamping: level), resetRequest: request.encoded(),
+            decidesAgain: options.decidesAgain, steps: options.forChildren.steps)
         guard let answer = relatives.answer(to: question) else { return nil }
         (runCount, byteCount) = (runCount + Int(answer.runCount), byteCount + Int(answer.byteCount))
         return answer
@@ -123,11 +126,14 @@ struct RepairPlanner {
                 "Event \(eventID) is not a reset point. Choose a WorkflowTaskCompleted event, or a step of a Swift workflow."
             )
         }
-        let steps = RunSteps(of: whole)
-        let retried = Set(steps.open(at: eventID).filter { $0.kind == .activity }.map(\.eventID))
-        plan.describe(
-            RepairPoint(eventID: eventID, faultID: 0, summary: "Continue from event \(eventID).", retried: retried),
-            steps)
+        let point = RepairPoint(
+            reason: .choice, eventID: eventID, faultID: 0, summary: "Continue from event \(eventID).")
+        if try newest(run.request.workflowID)?.id != run.id {
+            plan.add(warnings: ["The workflow has newer runs. Their steps are not listed, and may run again, too."])
+        }
+        plan = RunDifference(run, RunSteps(of: whole), point, options, at: milliseconds, adding: plan).plan
+        (plan.summary, plan.eventID) = (point.summary, eventID)
+        plan.close()
     }
 
     private mutating func fill(_ repair: inout PlannedRepair, _ run: Execution, level: Int) throws {
@@ -140,44 +146,71 @@ struct RepairPlanner {
             throw RepairObstacle(
                 "The workflow has a newer run, whose steps a retry of this run would repeat. Use the newest run.")
         }
-        let found = try examine(run)
+        let own = level == 0 ? options : options.forChildren
+        let found = try examine(run, own)
         var (point, steps) = (found.point, found.steps)
-        if !run.isRunning { try addChildren(of: run, steps, &point, to: &repair, level: level) }
-        repair.plan.describe(point, steps)
-        try check(found, &repair, isSelected: level == 0)
-        if level == 0, run.state.parent != nil, !run.isRunning {
-            if try parentMayHaveReacted(to: run) {
-                try requireRepeats(
-                    &repair, "The parent workflow may have compensated for this child, or done its work in another way."
-                )
-            }
-            repair.plan.add(warnings: [
-                "The parent workflow does not get the new result. If it has failed too, retry the parent instead."
-            ])
+        if !run.isRunning { try addChildren(of: run, steps, &point, own, to: &repair, level: level) }
+        repair.plan = RunDifference(run, steps, point, own, at: milliseconds, adding: repair.plan).plan
+        repair.plan.close()
+        let cut = point.cut(steps)
+        (repair.plan.summary, repair.plan.eventID, repair.plan.faultEventID) = (
+            point.summary, cut.eventID, point.faultID
+        )
+        check(found, &repair, isSelected: level == 0)
+        if level == 0 {
+            try requireNamedSteps(in: repair.plan, steps, point)
+            try checkParent(of: run, &repair.plan)
         }
-        for risk in point.risks(for: run, steps) { try requireRepeats(&repair, risk) }
         var reset = ExecutionCommand.Reset(request: request)
-        (reset.request.workflowExecution, reset.request.workflowTaskFinishEventID) = (run.execution, point.eventID)
+        (reset.request.workflowExecution, reset.request.workflowTaskFinishEventID) = (run.execution, cut.eventID)
         reset.repair = Repair(
             previousStartedEventID: run.workflowTask.previousStartedEventID,
-            retriedEventIDs: point.retried.filter { $0 < point.eventID }.ordered(), keptEventIDs: point.kept.ordered(),
-            wasRunning: run.isRunning, wasCancelRequested: run.state.isCancelRequested)
+            retriedEventIDs: point.retried.filter { $0 < cut.eventID }.ordered(), keptEventIDs: point.kept.ordered(),
+            wasRunning: run.isRunning, wasCancelRequested: run.state.isCancelRequested, blankedEventIDs: cut.blankedIDs,
+            keptKeyCount: run.isSwiftWorkflow ? point.keptKeyCount(steps, own) : 0)
         repair.resets.append(reset)
     }
 
-    private func check(_ found: Findings, _ repair: inout PlannedRepair, isSelected: Bool) throws(RepairObstacle) {
+    private func check(_ found: Findings, _ repair: inout PlannedRepair, isSelected: Bool) {
         if found.wasTerminatedOnPurpose {
             let text = "A workflow that was terminated on purpose would continue"
             if isSelected {
                 repair.plan.add(warnings: ["\(text), because the filter or id selects it."])
             } else {
-                try requireRepeats(&repair, "\(text), because its parent is retried.")
+                repair.plan.add(risks: ["\(text), because its parent is retried."])
             }
         }
         guard found.lacksRoom else { return }
         let text = "The history is at its limit, so the reset fails unless the namespace's limit has been raised."
         if isSelected, repair.resets.isEmpty { return repair.plan.add(warnings: [text]) }
-        try requireRepeats(&repair, "\(text) Child workflows may continue even if it fails.")
+        repair.plan.add(risks: ["\(text) Child workflows may continue even if it fails."])
+    }
+
+    /// A misspelt name must not turn into a repair of something else.
+    private func requireNamedSteps(in plan: RepairPlan, _ steps: RunSteps, _ point: RepairPoint) throws(RepairObstacle)
+    {
+        let listed = (plan.items(.retried) + plan.items(.revived)).map(\.name)
+        for name in options.steps where !listed.contains(name.shortened(to: 100)) {
+            let own = RepairOptions(steps: [name])
+            if steps.all.contains(where: { own.names($0) && (!$0.hasEnded || point.retried.contains($0.eventID)) }) {
+                continue
+            }
+            throw RepairObstacle(
+                "The run has no failed or unfinished step '\(name.shortened(to: 100))' to retry. Name its type, or the event that began it."
+            )
+        }
+    }
+
+    private mutating func checkParent(of run: Execution, _ plan: inout RepairPlan) throws {
+        guard run.state.parent != nil, !run.isRunning else { return }
+        if try parentMayHaveReacted(to: run) {
+            plan.add(risks: [
+                "The parent workflow may have compensated for this child, or done its work in another way."
+            ])
+        }
+        plan.add(warnings: [
+            "The parent workflow does not get the new result. If it has failed too, retry the parent instead."
+        ])
     }
 
     /// False if the parent has finished without waiting for the child, or if a safe repair of it would retry the child too.
@@ -198,29 +231,19 @@ struct RepairPlanner {
         }
         guard try newest(parent.request.workflowID)?.id == parent.id else { return true }
         let found: Findings
-        do { found = try examine(parent) } catch is RepairObstacle { return true }
-        guard let step = found.steps[eventID], found.point.risks(for: parent, found.steps).isEmpty,
-            step.endID == .max || found.point.retried.contains(step.eventID)
+        do { found = try examine(parent, RepairOptions()) } catch is RepairObstacle { return true }
+        guard let step = found.steps[eventID], !step.hasEnded || found.point.retried.contains(step.eventID),
+            found.point.riskOfReviving(step) == nil,
+            !RunDifference(parent, found.steps, found.point, RepairOptions(), at: milliseconds).forgetsSteps
         else { return true }
         return try parentMayHaveReacted(to: parent, level: level + 1)
     }
 
-    private func requireRepeats(_ repair: inout PlannedRepair, _ reason: String) throws(RepairObstacle) {
-        repair.plan.needsRepeats = true
-        guard allowsRepeats else { throw RepairObstacle("\(reason) If that is harmless, allow repeats.") }
-        repair.plan.add(warnings: [reason])
-    }
-
     /// The history is released before those of the children are read.
-    private mutating func examine(_ run: Execution) throws -> Findings {
+    private mutating func examine(_ run: Execution, _ options: RepairOptions) throws -> Findings {
         let whole = try read(run)
-        let (history, steps) = (whole.history, RunSteps(of: whole))
-        let point: RepairPoint
-        if let stall = run.state.function?.stalled {
-            point = try RepairPoint.find(inSwift: history, steps, stall: stall)
-        } else {
-            point = try RepairPoint.find(in: history, steps, replayError: run.trouble.replayError)
-        }
+        let steps = RunSteps(of: whole)
+        let point = try RepairPoint.find(in: whole, steps, options)
         return Findings(
             point: point, steps: steps, wasTerminatedOnPurpose: whole.wasTerminatedOnPurpose,
             lacksRoom: whole.lacksRoom(forResetTo: point.eventID))
@@ -228,22 +251,24 @@ struct RepairPlanner {
 
     /// A child that started again would repeat all its steps. So the new run takes it over, after a repair of its own.
     private mutating func addChildren(
-        of run: Execution, _ steps: RunSteps, _ point: inout RepairPoint, to repair: inout PlannedRepair, level: Int
+        of run: Execution, _ steps: RunSteps, _ point: inout RepairPoint, _ options: RepairOptions,
+        to repair: inout PlannedRepair, level: Int
     ) throws {
-        for step in steps.open(at: point.eventID) where step.endID == .max || point.retried.contains(step.eventID) {
+        for step in steps.all where !point.drops(step) && (!step.hasEnded || point.retried.contains(step.eventID)) {
             guard let child = step.child, let own = try plan(child: child, level: level + 1) else { continue }
+            guard !isTooLarge else { throw RepairObstacle("In \(step.title): \(own.plan.obstacle)") }
             if own.plan.obstacle.isEmpty {
                 repair.resets += own.resets
+                repair.plan.add(.revived, step)
                 repair.plan.include(own.plan)
-            } else if own.plan.needsRepeats || isTooLarge {
-                repair.plan.include(own.plan)
-                throw RepairObstacle("In \(step.title): \(own.plan.obstacle)")
-            } else if step.eventID == point.failedStep?.eventID {
+                repair.plan.add(risks: own.plan.risks.map { "In \(step.title): \($0)" })
+                guard let risk = point.riskOfReviving(step) else { continue }
+                if options.names(step) { repair.plan.add(warnings: [risk]) } else { repair.plan.add(risks: [risk]) }
+            } else if step.eventID == point.failedStep?.eventID, point.retried.count == 1 {
                 repair = PlannedRepair(plan: RepairPlan(workflowID: repair.plan.workflowID, runID: repair.plan.runID))
-                try requireRepeats(
-                    &repair, "The \(step.title) cannot be reset, and would run again from its beginning.")
+                repair.plan.add(warnings: ["The \(step.title) cannot be reset. \(own.plan.obstacle)"])
                 point.eventID = step.taskID
-                return try addChildren(of: run, steps, &point, to: &repair, level: level)
+                return try addChildren(of: run, steps, &point, options, to: &repair, level: level)
             } else {
                 point.retried.remove(step.eventID)
                 repair.plan.add(warnings: ["The \(step.title) cannot be retried, and keeps its outcome."])
@@ -278,5 +303,22 @@ struct RepairPlanner {
 
     private func newest(_ workflowID: String) throws(StorageError) -> Execution? {
         try reader.workflow(workflowID, run: "", in: namespace)
+    }
+}
+
+extension Execution {
+    /// A caller has terminated the run, and not a limit or a parent close policy. Precondition: the history is whole.
+    fileprivate var wasTerminatedOnPurpose: Bool {
+        guard case .workflowExecutionTerminatedEventAttributes(let end)? = history.last else { return false }
+        return end.identity != "history-service"
+    }
+
+    /// Predicts the refusal of a reset from the limits that the run had. Its namespace may have higher ones by now.
+    fileprivate func lacksRoom(forResetTo eventID: Int64) -> Bool {
+        var limits = RunLimits.standard
+        if case .limits(let kept)? = state.limitsBox { limits = kept }
+        let byteCountMax = Int(limits.historyByteCount)
+        let byteCount = history.slice(from: 1, through: min(eventID, history.count)).count
+        return eventID + 8 >= limits.eventCount || byteCount + min(64 << 10, byteCountMax / 16) >= byteCountMax
     }
 }

@@ -1,65 +1,119 @@
 import RaftoralEngine
 import RaftoralMessages
 
+/// What a repair or a reset does to a step, a timer or a message. Previews show the effects in this order.
+enum RepairEffect: String, CaseIterable {
+    case retried, forgotten, revived, due, lost, staysFailed, keptAfterFailure
+    case startsAgain, keepsDeadline, arrivesAgain, answeredAgain
+
+    var title: String {
+        switch self {
+        case .retried: "Runs again"
+        case .forgotten: "Is not undone, and may run again"
+        case .revived: "Continues"
+        case .due: "Is due, and fires at once"
+        case .lost: "Is lost"
+        case .staysFailed: "Stays failed or cancelled"
+        case .keptAfterFailure: "Began after the failure, and is kept"
+        case .startsAgain: "Starts again"
+        case .keepsDeadline: "Keeps its deadline"
+        case .arrivesAgain: "Arrives again"
+        case .answeredAgain: "Is answered again"
+        }
+    }
+
+    /// Such a change does not outdate a preview: a stuck workflow still receives signals.
+    fileprivate var mayGrow: Bool { self == .arrivesAgain || self == .keepsDeadline }
+}
+
 // What a plan tells the operator.
 extension RepairPlan {
-    /// Names of steps that the plan of a repair lists.
+    /// Names that the plan of a repair lists for each kind of change.
     private static let listedStepCountMax = 100
-    /// Warnings in the plan of a repair.
+    /// Warnings in the plan of a repair, and its risks.
     private static let warningCountMax = 10
-
-    mutating func describe(_ point: RepairPoint, _ steps: RunSteps) {
-        (summary, eventID, faultEventID) = (point.summary, point.eventID, point.faultID)
-        for step in steps.all {
-            let isRetried = point.retried.contains(step.eventID) && step.child == nil
-            if point.drops(step) || isRetried || step.kind == .activity && step.endID == .max {
-                add(
-                    RepeatedStep(
-                        kind: step.kind.rawValue, name: step.name.shortened(to: 100), outcome: step.outcome.rawValue,
-                        count: 1))
-            } else if step.outcome == .completed {
-                keptStepCount += 1
-            }
-        }
-        let dropped = steps.begun(from: eventID)
-        if steps.all.contains(where: { $0.kind == .activity && $0.endID == .max })
-            || point.failedStep?.failure?.cause.hasSuffix(Wait.timeout) == true
-        {
-            add(warnings: [
-                "A step that timed out or was unfinished may have taken effect already. It runs again, whatever its retry policy."
-            ])
-        }
-        if let step = dropped.first(where: { $0.child != nil && $0.endID == .max }) {
-            add(warnings: [
-                "The \(step.title) may still be running, and the new run does not take it over. Terminate it first."
-            ])
-        }
-        add(warnings: point.warnings)
-    }
 
     /// Adds the plan of a child, or of another run of a batch.
     mutating func include(_ other: RepairPlan) {
-        for step in other.repeatedSteps { add(step) }
+        for change in other.changes {
+            guard let effect = RepairEffect(rawValue: change.effect) else { continue }
+            for item in change.items { add(effect, item) }
+        }
         add(warnings: other.warnings)
         keptStepCount += other.keptStepCount
-        needsRepeats = needsRepeats || other.needsRepeats
     }
 
-    mutating func add(warnings new: [String]) {
-        for warning in new where warnings.count < Self.warningCountMax && !warnings.contains(warning) {
-            warnings.append(warning)
+    mutating func add(warnings new: [String]) { Self.add(new, to: &warnings) }
+
+    mutating func add(risks new: [String]) {
+        Self.add(new, to: &risks)
+        needsRepeats = !risks.isEmpty
+    }
+
+    private static func add(_ new: [String], to texts: inout [String]) {
+        for text in new where texts.count < warningCountMax && !texts.contains(text) { texts.append(text) }
+    }
+
+    mutating func add(_ effect: RepairEffect, _ step: RunStep) {
+        add(effect, RepeatedStep(kind: step.kind.rawValue, name: step.name, outcome: step.outcome.rawValue, count: 1))
+    }
+
+    mutating func add(_ effect: RepairEffect, _ whole: RepeatedStep) {
+        var item = whole
+        item.name = whole.name.shortened(to: 100)
+        let index = index(of: effect)
+        // The last item counts all that the list has no room for.
+        if changes[index].items.count >= Self.listedStepCountMax, !changes[index].items.contains(where: item.isAlike) {
+            item = RepeatedStep(kind: "others", count: item.count)
         }
-    }
-
-    private mutating func add(_ step: RepeatedStep) {
-        if let index = repeatedSteps.firstIndex(where: {
-            ($0.kind, $0.name, $0.outcome) == (step.kind, step.name, step.outcome)
-        }) {
-            repeatedSteps[index].count += step.count
-        } else if repeatedSteps.count < Self.listedStepCountMax {
-            repeatedSteps.append(step)
+        if let known = changes[index].items.firstIndex(where: item.isAlike) {
+            changes[index].items[known].count += item.count
         } else {
-            add(warnings: ["More steps will run again than this list shows."])
+            changes[index].items.append(item)
         }
+    }
+
+    private mutating func index(of effect: RepairEffect) -> Int {
+        if let index = changes.firstIndex(where: { $0.effect == effect.rawValue }) { return index }
+        let earlier = RepairEffect.allCases.prefix { $0 != effect }.map(\.rawValue)
+        let index = changes.count { earlier.contains($0.effect) }
+        changes.insert(RepairChange(effect: effect.rawValue, title: effect.title), at: index)
+        return index
+    }
+
+    func items(_ effect: RepairEffect) -> [RepeatedStep] { changes.first { $0.effect == effect.rawValue }?.items ?? [] }
+
+    /// Completes the plan once it has all changes.
+    mutating func close() {
+        _ = index(of: .retried)
+        repeatedSteps = items(.retried) + items(.forgotten)
+    }
+
+    /// Refuses the plan for its risks, unless the operator has consented.
+    mutating func decide(allowsRepeats: Bool) {
+        guard !risks.isEmpty else { return }
+        guard !allowsRepeats else {
+            warnings = risks + warnings
+            return
+        }
+        let more = risks.count > 3 ? " There are further risks." : ""
+        obstacle = "\(risks.prefix(3).joined(separator: " "))\(more) If that is harmless, allow repeats."
+    }
+
+    /// Whether this plan does nothing that the preview did not name.
+    func isCovered(by preview: RepairPlan) -> Bool {
+        eventID == preview.eventID && risks.allSatisfy(preview.risks.contains)
+            && RepairEffect.allCases.allSatisfy { effect in
+                let shown = preview.items(effect)
+                return effect.mayGrow
+                    || items(effect).allSatisfy { item in shown.contains { item.isAlike($0) && item.count <= $0.count }
+                    }
+            }
+    }
+}
+
+extension RepeatedStep {
+    fileprivate func isAlike(_ other: RepeatedStep) -> Bool {
+        (kind, name, outcome) == (other.kind, other.name, other.outcome)
     }
 }

@@ -22,8 +22,8 @@ struct RepairSession {
 
     let workflows: Workflows
     let namespace: String
-    let call: any ServiceCall
-    var allowsRepeats = false
+    var call: any ServiceCall
+    var options = RepairOptions()
     /// Has the reason, the identity and the request id of all resets.
     var request = Temporal.ResetWorkflowExecutionRequest()
 
@@ -52,8 +52,8 @@ struct RepairSession {
             return call.fail(.unavailable, "the workflow has kept changing while its repair was planned: try again")
         }
         VisibilityCalls(workflows: workflows).search(FilterSyntax(), in: namespace, for: call) {
-            [allowsRepeats, request] search, _ throws(StorageError) -> (Output, [ExamineRelativeRequest]) in
-            var planner = RepairPlanner(search, allowsRepeats: allowsRepeats, request: request)
+            [options, request] search, _ throws(StorageError) -> (Output, [ExamineRelativeRequest]) in
+            var planner = RepairPlanner(search, options, request: request)
             planner.relatives.answers = answers
             return (try query(&planner, search), planner.relatives.questions)
         } completion: { output, questions in
@@ -86,11 +86,14 @@ struct RepairSession {
     // MARK: - Resetting
 
     /// If the call ends between two resets, the next one finds those children repaired, and continues with the rest.
+    /// - Parameter completion: gets a session whose call says that it has stopped halfway, if it fails.
     func reset(
-        children: ArraySlice<ExecutionCommand.Reset>, by principal: [UInt8], completion: @escaping () -> Void
+        children: ArraySlice<ExecutionCommand.Reset>, by principal: [UInt8], completion: @escaping (Self) -> Void
     ) {
-        guard let next = children.first else { return completion() }
-        let proceed = { reset(children: children.dropFirst(), by: principal, completion: completion) }
+        guard let next = children.first else { return completion(self) }
+        var later = self
+        if !(call is HalfwayCall) { later.call = HalfwayCall(call) }
+        let proceed = { later.reset(children: children.dropFirst(), by: principal, completion: completion) }
         let id = next.request.workflowExecution?.workflowID ?? ""
         guard workflows.engine.namespaces[namespace]?.owns(id: id) == false else {
             return reset(next, by: principal) { _ in proceed() }
@@ -125,6 +128,30 @@ struct RepairSession {
                 call.fail(isLost ? .unavailable : status.code, "workflow '\(workflowID)': \(status.message)")
             }
         }
+    }
+}
+
+/// The call of a repair that has already reset a child.
+private final class HalfwayCall: ServiceCall {
+    private let call: any ServiceCall
+
+    init(_ call: any ServiceCall) { self.call = call }
+
+    var onCancel: (() -> Void)? {
+        get { call.onCancel }
+        set { call.onCancel = newValue }
+    }
+    var isCancelled: Bool { call.isCancelled }
+    var trace: TraceContext? { call.trace }
+    var deadline: Nanoseconds? { call.deadline }
+
+    func respond(_ bytes: [UInt8]) { call.respond(bytes) }
+
+    /// Callers repeat an unavailable call by themselves.
+    func fail(_ status: GRPCStatus) {
+        guard status.code != .unavailable else { return call.fail(status) }
+        let text = "the repair has stopped halfway, and some child workflows are running again: \(status.message). "
+        call.fail(status.code == .resourceExhausted ? status.code : .failedPrecondition, text + "Repeat it to continue")
     }
 }
 

@@ -30,7 +30,8 @@ enum ReplayError {
         let event = String(decoding: message.utf8.dropLast(command.utf8.count), as: UTF8.self)
         guard let id = idMarkers.compactMap({ event.text(after: $0, upTo: ",)") }).first, !id.isEmpty else { return [] }
         let found =
-            steps.all.filter { $0.key == id }.map(\.eventID) + steps.timers.filter { $0.id == id }.map(\.eventID)
+            steps.all.filter { $0.key == id }.map(\.eventID)
+            + steps.timeline.timers.filter { $0.id == id }.map(\.eventID)
         return found.isEmpty ? [Int64(id)].compactMap { $0 } : found
     }
 }

@@ -21,48 +21,58 @@ struct RunStep {
     let eventID: Int64
     /// The `WorkflowTaskCompleted` event of the task that began it. In a Swift run, its own event.
     let taskID: Int64
+    /// The first event by which the step is known to have begun. Local activities and Swift steps are recorded only when they end.
+    var begunID: Int64
     var startedID: Int64?
     var cancelRequestID = Int64.max
     var endID = Int64.max
     /// A cancelled step has ended, and is unfinished.
     var outcome = Outcome.unfinished
     var failure: FailureChain?
+    /// The step may have had its effect, although no worker has reported its result.
+    var isInDoubt = false
+    var allowsRetries = true
+    var hasHeartbeatTimeout = false
+    var progress = ActivityPart.Progress.nothing
     /// The first run of a child that has started.
     var child: Temporal.WorkflowExecution?
     var isSwiftChild = false
+    /// The end of its parent asks this child to cancel itself.
+    var isCancelledByEnd = false
 
     var title: String { "\(kind.rawValue) \(name.shortened(to: 100))" }
-    /// The first event that a history must lack for the step to get another outcome. A child stays, and is repaired itself.
-    var outcomeID: Int64 { kind == .child ? endID : startedID ?? endID }
+    var hasEnded: Bool { endID != .max }
+    /// The events that a history must lack for the step to get another outcome. A child stays, and is repaired itself.
+    var outcomeIDs: [Int64] { hasEnded ? [startedID, endID].compactMap { $0 } : [] }
 }
 
-/// The steps and workflow tasks of a history.
+/// The steps of a history.
 struct RunSteps {
     /// In the order of their first events.
     private(set) var all: [RunStep] = []
-    /// The `WorkflowTaskCompleted` events.
-    private(set) var taskIDs: [Int64] = []
-    private(set) var timers: [(id: String, eventID: Int64)] = []
+    private(set) var timeline = RunTimeline()
     /// The markers of patches and versions, with the start of their details.
     private(set) var patches: [(text: String, eventID: Int64)] = []
-    /// The non-determinism error, unless a workflow task has completed or the run was reset since.
-    private(set) var replayError: String?
     /// The local activities are those of an SDK that is built on Temporal's core, such as Python's or TypeScript's.
     private(set) var hasCoreMarkers = false
-    /// Only a Swift run has them.
-    private(set) var checkpoints: [(position: UInt32, eventID: Int64, hasResult: Bool)] = []
-    /// The request to cancel the workflow itself.
-    private(set) var cancelRequestID = Int64.max
     private var indexes: [Int64: Int] = [:]
 
     /// Precondition: the history is whole.
     init(of run: Execution) {
         for id in stride(from: 1, through: run.history.count, by: 1) {
             guard let whole = run.history.event(id), let event = whole.attributes else { continue }
-            if run.isSwiftWorkflow, let record = whole.checkpoint { read(checkpoint: record, id) }
+            let record = run.isSwiftWorkflow ? whole.checkpoint : nil
+            timeline.read(whole, id, record)
+            if let record, record.kind == .step { read(step: record, id) }
             readBeginning(event, id)
             readProgress(event, id)
+            if let record, let begunID = timeline.firstEvent(afterBeginningOf: record.position) {
+                change(id) { $0.begunID = min($0.begunID, begunID) }
+            }
         }
+        // These wait for the end of a workflow task.
+        for event in run.state.bufferedEvents { timeline.read(event, run.history.nextEventID, nil) }
+        readAttempts(of: run)
     }
 
     subscript(eventID: Int64) -> RunStep? { indexes[eventID].map { all[$0] } }
@@ -73,34 +83,54 @@ struct RunSteps {
 
     func open(at eventID: Int64) -> [RunStep] { all.filter { $0.eventID < eventID && $0.endID >= eventID } }
 
-    private mutating func read(checkpoint record: HistoryEvent, _ id: Int64) {
-        let hasFailed = !record.failure.isEmpty
-        checkpoints.append((record.position, id, !hasFailed && !record.isPending && record.kind != .answer))
-        guard record.kind == .step else { return }
+    /// The history has nothing about the attempts of an activity until it ends, and never its heartbeat details.
+    private mutating func readAttempts(of run: Execution) {
+        for index in all.indices where all[index].kind == .activity && all[index].outcome != .completed {
+            all[index].progress = run.activities.progress(ofFailed: all[index].eventID, endID: all[index].endID)
+            if !all[index].hasEnded { (all[index].isInDoubt, all[index].progress) = (true, .unknown) }
+        }
+        for activity in run.activities.unfinished {
+            change(activity.scheduledEventID) {
+                $0.isInDoubt = activity.isStarted || activity.attempt > 1
+                $0.progress = activity.heartbeatDetails.isEmpty ? .nothing : .kept
+            }
+        }
+    }
+
+    private mutating func read(step record: HistoryEvent, _ id: Int64) {
         add(.step, record.key, "", id)
-        end(id, hasFailed ? .failed : .completed, id, Temporal.Failure(message: record.failure).encoded())
+        end(id, record.failure.isEmpty ? .completed : .failed, id, Temporal.Failure(message: record.failure).encoded())
+        // Its failure is only a text, which may be that of a timeout.
+        change(id) { $0.isInDoubt = !record.failure.isEmpty }
+        joinAdjacentFailure(id)
+    }
+
+    /// Steps that are recorded only at their ends have run in parallel if they fail one after the other in the same way.
+    private mutating func joinAdjacentFailure(_ id: Int64) {
+        guard let step = self[id], let other = self[id - 1], step.outcome == .failed, other.outcome == .failed,
+            other.kind == step.kind, other.name == step.name, other.failure?.pattern == step.failure?.pattern
+        else { return }
+        change(id) { $0.begunID = other.begunID }
     }
 
     private mutating func readBeginning(_ event: EventAttributes, _ id: Int64) {
         switch event {
-        case .workflowTaskCompletedEventAttributes:
-            taskIDs.append(id)
-            replayError = nil
-        case .workflowTaskFailedEventAttributes(let task):
-            let message = FailureChain(task.failure).message
-            if task.cause == .nonDeterministicError || message.includes(ReplayError.code) { replayError = message }
-            if task.cause == .resetWorkflow { replayError = nil }
         case .activityTaskScheduledEventAttributes(let step):
             add(.activity, step.activityType.name, step.activityID, id)
+            change(id) {
+                $0.allowsRetries = step.retryPolicy.map { $0.maximumAttempts != 1 } ?? false
+                $0.hasHeartbeatTimeout = step.heartbeatTimeout.milliseconds > 0
+            }
         case .startChildWorkflowExecutionInitiatedEventAttributes(let step):
             add(.child, step.workflowType.name, step.workflowID, id)
-            change(id) { $0.isSwiftChild = step.taskQueue?.name == Execution.functionQueue }
-        case .workflowExecutionCancelRequestedEventAttributes: cancelRequestID = id
+            change(id) {
+                $0.isSwiftChild = step.taskQueue?.name == Execution.functionQueue
+                $0.isCancelledByEnd = step.parentClosePolicy == .requestCancel
+            }
         case .nexusOperationScheduledEventAttributes(let step): add(.operation, step.operation, step.service, id)
         case .signalExternalWorkflowExecutionInitiatedEventAttributes(let step): add(.signal, step.signalName, "", id)
         case .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(let step):
             add(.cancellation, step.workflowExecution?.workflowID ?? "", "", id)
-        case .timerStartedEventAttributes(let timer): timers.append((timer.timerID, id))
         case .markerRecordedEventAttributes(let marker): read(marker, id)
         default: return
         }
@@ -119,6 +149,8 @@ struct RunSteps {
                 .compactMap { text($0.0).text(after: $0.1, upTo: "\"") }
             add(.localActivity, names.first ?? "(unnamed)", "", id)
             end(id, marker.failure.isEmpty ? .completed : .failed, id, marker.failure)
+            change(id) { $0.isInDoubt = $0.failure?.cause.hasSuffix(Wait.timeout) == true }
+            joinAdjacentFailure(id)
             hasCoreMarkers = marker.markerName == "core_local_activity"
         default: return
         }
@@ -135,18 +167,28 @@ struct RunSteps {
         case .nexusOperationCancelRequestedEventAttributes(let step):
             change(step.scheduledEventID) { $0.cancelRequestID = id }
         case .activityTaskFailedEventAttributes(let step): end(step.scheduledEventID, .failed, id, step.failure)
-        case .activityTaskTimedOutEventAttributes(let step): end(step.scheduledEventID, .failed, id, step.failure)
+        case .activityTaskTimedOutEventAttributes(let step):
+            end(step.scheduledEventID, .failed, id, step.failure)
+            // Between two attempts there is no event of a start, and the timeout has the last failure as its cause.
+            let hadAttempt = Temporal.Failure(reading: step.failure)?.cause.isEmpty == false
+            change(step.scheduledEventID) { $0.isInDoubt = hadAttempt || $0.startedID != nil }
+        case .activityTaskCanceledEventAttributes(let step):
+            end(step.scheduledEventID, .unfinished, id)
+            change(step.scheduledEventID) { $0.isInDoubt = $0.allowsRetries || $0.startedID != nil }
         case .nexusOperationFailedEventAttributes(let step): end(step.scheduledEventID, .failed, id, step.failure)
-        case .nexusOperationTimedOutEventAttributes(let step): end(step.scheduledEventID, .failed, id, step.failure)
+        case .nexusOperationTimedOutEventAttributes(let step):
+            end(step.scheduledEventID, .failed, id, step.failure)
+            change(step.scheduledEventID) { $0.isInDoubt = true }
+        case .nexusOperationCanceledEventAttributes(let step):
+            end(step.scheduledEventID, .unfinished, id)
+            change(step.scheduledEventID) { $0.isInDoubt = true }
         case .childWorkflowExecutionFailedEventAttributes(let step):
             end(step.initiatedEventID, .failed, id, step.failure)
         case .childWorkflowExecutionTimedOutEventAttributes, .childWorkflowExecutionTerminatedEventAttributes,
             .startChildWorkflowExecutionFailedEventAttributes, .signalExternalWorkflowExecutionFailedEventAttributes,
             .requestCancelExternalWorkflowExecutionFailedEventAttributes:
             end(event.reportedStep, .failed, id)
-        case .activityTaskCanceledEventAttributes, .childWorkflowExecutionCanceledEventAttributes,
-            .nexusOperationCanceledEventAttributes:
-            end(event.reportedStep, .unfinished, id)
+        case .childWorkflowExecutionCanceledEventAttributes: end(event.reportedStep, .unfinished, id)
         case .nexusOperationCancelRequestCompletedEventAttributes, .nexusOperationCancelRequestFailedEventAttributes:
             return
         default: end(event.reportedStep, .completed, id)
@@ -155,7 +197,8 @@ struct RunSteps {
 
     private mutating func add(_ kind: RunStep.Kind, _ name: String, _ key: String, _ id: Int64) {
         indexes[id] = all.count
-        all.append(RunStep(kind: kind, name: name, key: key, eventID: id, taskID: taskIDs.last ?? id))
+        let taskID = timeline.tasks.last?.eventID ?? id
+        all.append(RunStep(kind: kind, name: name, key: key, eventID: id, taskID: taskID, begunID: id))
     }
 
     private mutating func change(_ eventID: Int64, _ body: (inout RunStep) -> Void) {

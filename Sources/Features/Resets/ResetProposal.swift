@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralRouter
@@ -33,6 +34,9 @@ final class ResetProposal {
 
     /// Goes through the run, its open children, and the runs that have continued it as new. Then proposes.
     func begin() {
+        guard reset.repair == nil || workflows.engine.rules.resumesSteps else {
+            return call.fail(.unavailable, "repairs need protocol level \(Version.guaranteesLevel): finish the upgrade")
+        }
         workflows.runs.find(reset.request.workflowExecution, in: namespace, for: call) { [self] base in
             guard workflows.engine.rules.readsStore else { return collect(base, isBase: true) }
             findChildren(of: base) { [self] in

@@ -20,6 +20,8 @@ struct SearchScope: Sendable {
     var name = ""
     var range = HashRange.whole
     var owned = OwnedRows(nil)
+    /// The group's time when the search began.
+    var milliseconds: Int64 = 0
 }
 
 extension SearchScope {

@@ -104,9 +104,10 @@ struct VisibilityCalls {
         func scan(_ pollers: Pollers?) {
             let engine = workflows.engine
             guard let namespace = engine.namespaces[name] else { return call.failForUnknownNamespace(name) }
-            let scope = SearchScope(kind, of: namespace, in: engine, pollers: pollers)
+            var scope = SearchScope(kind, of: namespace, in: engine, pollers: pollers)
+            scope.milliseconds = workflows.group.milliseconds
             workflows.runs.scan(for: call, of: namespace.number) {
-                database throws(StorageError) -> Result<Output, FilterProblem> in
+                [scope] database throws(StorageError) -> Result<Output, FilterProblem> in
                 let search = RunSearch(database, scope)
                 switch try search.condition(filter) {
                 case .success(let condition): return .success(try query(search, condition))

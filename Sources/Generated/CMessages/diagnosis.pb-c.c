@@ -592,6 +592,51 @@ void   raftoral__repair_plan__free_unpacked
   assert(message->base.descriptor == &raftoral__repair_plan__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__repair_change__init
+                     (Raftoral__RepairChange         *message)
+{
+  static const Raftoral__RepairChange init_value = RAFTORAL__REPAIR_CHANGE__INIT;
+  *message = init_value;
+}
+size_t raftoral__repair_change__get_packed_size
+                     (const Raftoral__RepairChange *message)
+{
+  assert(message->base.descriptor == &raftoral__repair_change__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__repair_change__pack
+                     (const Raftoral__RepairChange *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__repair_change__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__repair_change__pack_to_buffer
+                     (const Raftoral__RepairChange *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__repair_change__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RepairChange *
+       raftoral__repair_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RepairChange *)
+     protobuf_c_message_unpack (&raftoral__repair_change__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__repair_change__free_unpacked
+                     (Raftoral__RepairChange *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__repair_change__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__repeated_step__init
                      (Raftoral__RepeatedStep         *message)
 {
@@ -3267,7 +3312,7 @@ const ProtobufCMessageDescriptor raftoral__search_workflows_response__descriptor
   (ProtobufCMessageInit) raftoral__search_workflows_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__plan_repair_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__plan_repair_request__field_descriptors[9] =
 {
   {
     "namespace",
@@ -3329,18 +3374,70 @@ static const ProtobufCFieldDescriptor raftoral__plan_repair_request__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "decides_again",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanRepairRequest, decides_again),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "steps",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__PlanRepairRequest, n_steps),
+    offsetof(Raftoral__PlanRepairRequest, steps),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "drops_signals",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanRepairRequest, drops_signals),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "drops_updates",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanRepairRequest, drops_updates),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__plan_repair_request__field_indices_by_name[] = {
   3,   /* field[3] = allows_repeats */
+  5,   /* field[5] = decides_again */
+  7,   /* field[7] = drops_signals */
+  8,   /* field[8] = drops_updates */
   4,   /* field[4] = event_id */
   0,   /* field[0] = namespace */
   2,   /* field[2] = run */
+  6,   /* field[6] = steps */
   1,   /* field[1] = workflow_id */
 };
 static const ProtobufCIntRange raftoral__plan_repair_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__plan_repair_request__descriptor =
 {
@@ -3350,14 +3447,14 @@ const ProtobufCMessageDescriptor raftoral__plan_repair_request__descriptor =
   "Raftoral__PlanRepairRequest",
   "raftoral",
   sizeof(Raftoral__PlanRepairRequest),
-  5,
+  9,
   raftoral__plan_repair_request__field_descriptors,
   raftoral__plan_repair_request__field_indices_by_name,
   1,  raftoral__plan_repair_request__number_ranges,
   (ProtobufCMessageInit) raftoral__plan_repair_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[12] =
 {
   {
     "workflow_id",
@@ -3479,14 +3576,40 @@ static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[1
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "changes",
+    11,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__RepairPlan, n_changes),
+    offsetof(Raftoral__RepairPlan, changes),
+    &raftoral__repair_change__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "risks",
+    12,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__RepairPlan, n_risks),
+    offsetof(Raftoral__RepairPlan, risks),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__repair_plan__field_indices_by_name[] = {
+  10,   /* field[10] = changes */
   4,   /* field[4] = event_id */
   5,   /* field[5] = fault_event_id */
   7,   /* field[7] = kept_step_count */
   9,   /* field[9] = needs_repeats */
   2,   /* field[2] = obstacle */
   6,   /* field[6] = repeated_steps */
+  11,   /* field[11] = risks */
   1,   /* field[1] = run_id */
   3,   /* field[3] = summary */
   8,   /* field[8] = warnings */
@@ -3495,7 +3618,7 @@ static const unsigned raftoral__repair_plan__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__repair_plan__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raftoral__repair_plan__descriptor =
 {
@@ -3505,11 +3628,75 @@ const ProtobufCMessageDescriptor raftoral__repair_plan__descriptor =
   "Raftoral__RepairPlan",
   "raftoral",
   sizeof(Raftoral__RepairPlan),
-  10,
+  12,
   raftoral__repair_plan__field_descriptors,
   raftoral__repair_plan__field_indices_by_name,
   1,  raftoral__repair_plan__number_ranges,
   (ProtobufCMessageInit) raftoral__repair_plan__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__repair_change__field_descriptors[3] =
+{
+  {
+    "effect",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairChange, effect),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "title",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairChange, title),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "items",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__RepairChange, n_items),
+    offsetof(Raftoral__RepairChange, items),
+    &raftoral__repeated_step__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__repair_change__field_indices_by_name[] = {
+  0,   /* field[0] = effect */
+  2,   /* field[2] = items */
+  1,   /* field[1] = title */
+};
+static const ProtobufCIntRange raftoral__repair_change__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__repair_change__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RepairChange",
+  "RepairChange",
+  "Raftoral__RepairChange",
+  "raftoral",
+  sizeof(Raftoral__RepairChange),
+  3,
+  raftoral__repair_change__field_descriptors,
+  raftoral__repair_change__field_indices_by_name,
+  1,  raftoral__repair_change__number_ranges,
+  (ProtobufCMessageInit) raftoral__repair_change__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__repeated_step__field_descriptors[4] =
@@ -3589,7 +3776,7 @@ const ProtobufCMessageDescriptor raftoral__repeated_step__descriptor =
   (ProtobufCMessageInit) raftoral__repeated_step__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__repair_run_request__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__repair_run_request__field_descriptors[10] =
 {
   {
     "namespace",
@@ -3675,20 +3862,59 @@ static const ProtobufCFieldDescriptor raftoral__repair_run_request__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "decides_again",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairRunRequest, decides_again),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "steps",
+    9,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__RepairRunRequest, n_steps),
+    offsetof(Raftoral__RepairRunRequest, steps),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "confirmed",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairRunRequest, confirmed),
+    &raftoral__repair_plan__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__repair_run_request__field_indices_by_name[] = {
   3,   /* field[3] = allows_repeats */
+  9,   /* field[9] = confirmed */
+  7,   /* field[7] = decides_again */
   5,   /* field[5] = identity */
   0,   /* field[0] = namespace */
   4,   /* field[4] = reason */
   6,   /* field[6] = request_id */
   2,   /* field[2] = run */
+  8,   /* field[8] = steps */
   1,   /* field[1] = workflow_id */
 };
 static const ProtobufCIntRange raftoral__repair_run_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__repair_run_request__descriptor =
 {
@@ -3698,7 +3924,7 @@ const ProtobufCMessageDescriptor raftoral__repair_run_request__descriptor =
   "Raftoral__RepairRunRequest",
   "raftoral",
   sizeof(Raftoral__RepairRunRequest),
-  7,
+  10,
   raftoral__repair_run_request__field_descriptors,
   raftoral__repair_run_request__field_indices_by_name,
   1,  raftoral__repair_run_request__number_ranges,
@@ -3756,7 +3982,7 @@ const ProtobufCMessageDescriptor raftoral__repair_run_response__descriptor =
   (ProtobufCMessageInit) raftoral__repair_run_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_request__field_descriptors[5] =
 {
   {
     "namespace",
@@ -3794,16 +4020,42 @@ static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_request__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "decides_again",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanBatchRepairRequest, decides_again),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "steps",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__PlanBatchRepairRequest, n_steps),
+    offsetof(Raftoral__PlanBatchRepairRequest, steps),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__plan_batch_repair_request__field_indices_by_name[] = {
   2,   /* field[2] = allows_repeats */
+  3,   /* field[3] = decides_again */
   0,   /* field[0] = namespace */
   1,   /* field[1] = query */
+  4,   /* field[4] = steps */
 };
 static const ProtobufCIntRange raftoral__plan_batch_repair_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__plan_batch_repair_request__descriptor =
 {
@@ -3813,14 +4065,14 @@ const ProtobufCMessageDescriptor raftoral__plan_batch_repair_request__descriptor
   "Raftoral__PlanBatchRepairRequest",
   "raftoral",
   sizeof(Raftoral__PlanBatchRepairRequest),
-  3,
+  5,
   raftoral__plan_batch_repair_request__field_descriptors,
   raftoral__plan_batch_repair_request__field_indices_by_name,
   1,  raftoral__plan_batch_repair_request__number_ranges,
   (ProtobufCMessageInit) raftoral__plan_batch_repair_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_response__field_descriptors[6] =
 {
   {
     "count",
@@ -3882,8 +4134,21 @@ static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "changes",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__PlanBatchRepairResponse, n_changes),
+    offsetof(Raftoral__PlanBatchRepairResponse, changes),
+    &raftoral__repair_change__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__plan_batch_repair_response__field_indices_by_name[] = {
+  5,   /* field[5] = changes */
   0,   /* field[0] = count */
   1,   /* field[1] = plans */
   2,   /* field[2] = repairable_count */
@@ -3893,7 +4158,7 @@ static const unsigned raftoral__plan_batch_repair_response__field_indices_by_nam
 static const ProtobufCIntRange raftoral__plan_batch_repair_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__plan_batch_repair_response__descriptor =
 {
@@ -3903,14 +4168,14 @@ const ProtobufCMessageDescriptor raftoral__plan_batch_repair_response__descripto
   "Raftoral__PlanBatchRepairResponse",
   "raftoral",
   sizeof(Raftoral__PlanBatchRepairResponse),
-  5,
+  6,
   raftoral__plan_batch_repair_response__field_descriptors,
   raftoral__plan_batch_repair_response__field_indices_by_name,
   1,  raftoral__plan_batch_repair_response__number_ranges,
   (ProtobufCMessageInit) raftoral__plan_batch_repair_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__start_batch_repair_request__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__start_batch_repair_request__field_descriptors[9] =
 {
   {
     "namespace",
@@ -3996,20 +4261,46 @@ static const ProtobufCFieldDescriptor raftoral__start_batch_repair_request__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "decides_again",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchRepairRequest, decides_again),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "steps",
+    9,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__StartBatchRepairRequest, n_steps),
+    offsetof(Raftoral__StartBatchRepairRequest, steps),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__start_batch_repair_request__field_indices_by_name[] = {
   2,   /* field[2] = allows_repeats */
+  7,   /* field[7] = decides_again */
   5,   /* field[5] = identity */
   3,   /* field[3] = job_id */
   0,   /* field[0] = namespace */
   1,   /* field[1] = query */
   4,   /* field[4] = reason */
   6,   /* field[6] = runs_per_second */
+  8,   /* field[8] = steps */
 };
 static const ProtobufCIntRange raftoral__start_batch_repair_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__start_batch_repair_request__descriptor =
 {
@@ -4019,7 +4310,7 @@ const ProtobufCMessageDescriptor raftoral__start_batch_repair_request__descripto
   "Raftoral__StartBatchRepairRequest",
   "raftoral",
   sizeof(Raftoral__StartBatchRepairRequest),
-  7,
+  9,
   raftoral__start_batch_repair_request__field_descriptors,
   raftoral__start_batch_repair_request__field_indices_by_name,
   1,  raftoral__start_batch_repair_request__number_ranges,

@@ -23,6 +23,7 @@ package enum AllMessages {
         SearchWorkflowsResponse.self,
         PlanRepairRequest.self,
         RepairPlan.self,
+        RepairChange.self,
         RepeatedStep.self,
         RepairRunRequest.self,
         RepairRunResponse.self,

@@ -812,17 +812,28 @@ public struct PlanRepairRequest: WireMessage {
     public var workflowID: String
     /// Its id, as either API has it; empty: the newest run of the workflow.
     public var run: String
-    /// Steps before the fault may run again where no point avoids that.
+    /// Consents to all risks of the plan.
     public var allowsRepeats: Bool
     /// Not 0: describes ResetWorkflowExecution to this event instead.
     public var eventID: Int64
+    /// The workflow code begins the failed steps again, and chooses their arguments and options.
+    public var decidesAgain: Bool
+    /// To retry, by name or event id, at most 100. Naming a step consents to its own risks.
+    public var steps: [String]
+    /// With `event_id`: that reset does not reapply them.
+    public var dropsSignals: Bool
+    public var dropsUpdates: Bool
 
-    public init(namespace: String = "", workflowID: String = "", run: String = "", allowsRepeats: Bool = false, eventID: Int64 = 0) {
+    public init(namespace: String = "", workflowID: String = "", run: String = "", allowsRepeats: Bool = false, eventID: Int64 = 0, decidesAgain: Bool = false, steps: [String] = [], dropsSignals: Bool = false, dropsUpdates: Bool = false) {
         self.namespace = namespace
         self.workflowID = workflowID
         self.run = run
         self.allowsRepeats = allowsRepeats
         self.eventID = eventID
+        self.decidesAgain = decidesAgain
+        self.steps = steps
+        self.dropsSignals = dropsSignals
+        self.dropsUpdates = dropsUpdates
     }
 }
 
@@ -845,11 +856,19 @@ extension PlanRepairRequest: ProtobufMessage {
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.PlanRepairRequest.workflow_id"),
             run: try FieldReader.text(raw.pointee.run, "raftoral.PlanRepairRequest.run"),
             allowsRepeats: raw.pointee.allows_repeats != 0,
-            eventID: raw.pointee.event_id)
+            eventID: raw.pointee.event_id,
+            decidesAgain: raw.pointee.decides_again != 0,
+            steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.PlanRepairRequest.steps") },
+            dropsSignals: raw.pointee.drops_signals != 0,
+            dropsUpdates: raw.pointee.drops_updates != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.dropsUpdates { writer.varint(9, self.dropsUpdates ? 1 : 0) }
+        if self.dropsSignals { writer.varint(8, self.dropsSignals ? 1 : 0) }
+        for element in self.steps.reversed() { writer.text(7, element) }
+        if self.decidesAgain { writer.varint(6, self.decidesAgain ? 1 : 0) }
         if self.eventID != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.eventID)) }
         if self.allowsRepeats { writer.varint(4, self.allowsRepeats ? 1 : 0) }
         if !self.run.isEmpty { writer.text(3, self.run) }
@@ -869,16 +888,20 @@ public struct RepairPlan: WireMessage {
     /// The new run keeps the events before this one, which need not end a workflow task.
     public var eventID: Int64
     public var faultEventID: Int64
-    /// What will run again, also in children; at most 100 names.
+    /// The items of the changes `retried` and `forgotten`.
     public var repeatedSteps: [RepeatedStep]
     /// Completed steps that will not run again.
     public var keptStepCount: UInt64
     /// A sentence or two each.
     public var warnings: [String]
-    /// Steps before the fault would run again, or some completed after it: an obstacle without `allows_repeats`.
+    /// There are risks: an obstacle without `allows_repeats`.
     public var needsRepeats: Bool
+    /// How the new runs differ from the old ones, also in children. The first one is `retried`.
+    public var changes: [RepairChange]
+    /// What needs consent, at most 10. With consent they are among the warnings, too.
+    public var risks: [String]
 
-    public init(workflowID: String = "", runID: String = "", obstacle: String = "", summary: String = "", eventID: Int64 = 0, faultEventID: Int64 = 0, repeatedSteps: [RepeatedStep] = [], keptStepCount: UInt64 = 0, warnings: [String] = [], needsRepeats: Bool = false) {
+    public init(workflowID: String = "", runID: String = "", obstacle: String = "", summary: String = "", eventID: Int64 = 0, faultEventID: Int64 = 0, repeatedSteps: [RepeatedStep] = [], keptStepCount: UInt64 = 0, warnings: [String] = [], needsRepeats: Bool = false, changes: [RepairChange] = [], risks: [String] = []) {
         self.workflowID = workflowID
         self.runID = runID
         self.obstacle = obstacle
@@ -889,6 +912,8 @@ public struct RepairPlan: WireMessage {
         self.keptStepCount = keptStepCount
         self.warnings = warnings
         self.needsRepeats = needsRepeats
+        self.changes = changes
+        self.risks = risks
     }
 }
 
@@ -916,11 +941,15 @@ extension RepairPlan: ProtobufMessage {
             repeatedSteps: try FieldReader.list(raw.pointee.n_repeated_steps, raw.pointee.repeated_steps) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RepairPlan.repeated_steps") },
             keptStepCount: raw.pointee.kept_step_count,
             warnings: try FieldReader.list(raw.pointee.n_warnings, raw.pointee.warnings) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.warnings") },
-            needsRepeats: raw.pointee.needs_repeats != 0)
+            needsRepeats: raw.pointee.needs_repeats != 0,
+            changes: try FieldReader.list(raw.pointee.n_changes, raw.pointee.changes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RepairPlan.changes") },
+            risks: try FieldReader.list(raw.pointee.n_risks, raw.pointee.risks) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.risks") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.risks.reversed() { writer.text(12, element) }
+        for element in self.changes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(11, since: mark) } }
         if self.needsRepeats { writer.varint(10, self.needsRepeats ? 1 : 0) }
         for element in self.warnings.reversed() { writer.text(9, element) }
         if self.keptStepCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.keptStepCount)) }
@@ -934,11 +963,55 @@ extension RepairPlan: ProtobufMessage {
     }
 }
 
+public struct RepairChange: WireMessage {
+    /// Retried, forgotten, revived, …: see `RepairEffect` in Sources/Features/Repairs.
+    public var effect: String
+    /// "Runs again".
+    public var title: String
+    /// At most 100 names.
+    public var items: [RepeatedStep]
+
+    public init(effect: String = "", title: String = "", items: [RepeatedStep] = []) {
+        self.effect = effect
+        self.title = title
+        self.items = items
+    }
+}
+
+extension RepairChange: ProtobufMessage {
+    public typealias Raw = Raftoral__RepairChange
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__repair_change__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RepairChange" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__repair_change__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            effect: try FieldReader.text(raw.pointee.effect, "raftoral.RepairChange.effect"),
+            title: try FieldReader.text(raw.pointee.title, "raftoral.RepairChange.title"),
+            items: try FieldReader.list(raw.pointee.n_items, raw.pointee.items) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RepairChange.items") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.items.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.title.isEmpty { writer.text(2, self.title) }
+        if !self.effect.isEmpty { writer.text(1, self.effect) }
+    }
+}
+
 public struct RepeatedStep: WireMessage {
-    /// Step (of Swift), activity, local activity, child workflow, Nexus operation, signal, cancellation.
+    /// Step (of Swift), activity, local activity, child workflow, Nexus operation, signal, cancellation,.
     public var kind: String
+    /// Timer, received signal, update.
     public var name: String
-    /// In the old run: failed, completed, unfinished.
+    /// Of a step in the old run: failed, completed, unfinished.
     public var outcome: String
     public var count: UInt64
 
@@ -990,8 +1063,13 @@ public struct RepairRunRequest: WireMessage {
     public var identity: String
     /// A repeated call with the same id returns the same run.
     public var requestID: String
+    /// As in PlanRepairRequest, as is the next field.
+    public var decidesAgain: Bool
+    public var steps: [String]
+    /// The preview. If it is set, the call fails rather than do more.
+    public var confirmed: Optional<RepairPlan>
 
-    public init(namespace: String = "", workflowID: String = "", run: String = "", allowsRepeats: Bool = false, reason: String = "", identity: String = "", requestID: String = "") {
+    public init(namespace: String = "", workflowID: String = "", run: String = "", allowsRepeats: Bool = false, reason: String = "", identity: String = "", requestID: String = "", decidesAgain: Bool = false, steps: [String] = [], confirmed: RepairPlan? = nil) {
         self.namespace = namespace
         self.workflowID = workflowID
         self.run = run
@@ -999,6 +1077,9 @@ public struct RepairRunRequest: WireMessage {
         self.reason = reason
         self.identity = identity
         self.requestID = requestID
+        self.decidesAgain = decidesAgain
+        self.steps = steps
+        self.confirmed = confirmed
     }
 }
 
@@ -1023,11 +1104,17 @@ extension RepairRunRequest: ProtobufMessage {
             allowsRepeats: raw.pointee.allows_repeats != 0,
             reason: try FieldReader.text(raw.pointee.reason, "raftoral.RepairRunRequest.reason"),
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.RepairRunRequest.identity"),
-            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.RepairRunRequest.request_id"))
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.RepairRunRequest.request_id"),
+            decidesAgain: raw.pointee.decides_again != 0,
+            steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairRunRequest.steps") },
+            confirmed: try FieldReader.message(raw.pointee.confirmed))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.confirmed { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
+        for element in self.steps.reversed() { writer.text(9, element) }
+        if self.decidesAgain { writer.varint(8, self.decidesAgain ? 1 : 0) }
         if !self.requestID.isEmpty { writer.text(7, self.requestID) }
         if !self.identity.isEmpty { writer.text(6, self.identity) }
         if !self.reason.isEmpty { writer.text(5, self.reason) }
@@ -1081,11 +1168,16 @@ public struct PlanBatchRepairRequest: WireMessage {
     /// A filter; for chosen runs, RunId IN (…).
     public var query: String
     public var allowsRepeats: Bool
+    /// As in PlanRepairRequest, as is the next field.
+    public var decidesAgain: Bool
+    public var steps: [String]
 
-    public init(namespace: String = "", query: String = "", allowsRepeats: Bool = false) {
+    public init(namespace: String = "", query: String = "", allowsRepeats: Bool = false, decidesAgain: Bool = false, steps: [String] = []) {
         self.namespace = namespace
         self.query = query
         self.allowsRepeats = allowsRepeats
+        self.decidesAgain = decidesAgain
+        self.steps = steps
     }
 }
 
@@ -1106,11 +1198,15 @@ extension PlanBatchRepairRequest: ProtobufMessage {
         self.init(
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.PlanBatchRepairRequest.namespace"),
             query: try FieldReader.text(raw.pointee.query, "raftoral.PlanBatchRepairRequest.query"),
-            allowsRepeats: raw.pointee.allows_repeats != 0)
+            allowsRepeats: raw.pointee.allows_repeats != 0,
+            decidesAgain: raw.pointee.decides_again != 0,
+            steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.PlanBatchRepairRequest.steps") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.steps.reversed() { writer.text(5, element) }
+        if self.decidesAgain { writer.varint(4, self.decidesAgain ? 1 : 0) }
         if self.allowsRepeats { writer.varint(3, self.allowsRepeats ? 1 : 0) }
         if !self.query.isEmpty { writer.text(2, self.query) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -1125,13 +1221,15 @@ public struct PlanBatchRepairResponse: WireMessage {
     public var repairableCount: UInt64
     public var repeatedSteps: [RepeatedStep]
     public var warnings: [String]
+    public var changes: [RepairChange]
 
-    public init(count: UInt64 = 0, plans: [RepairPlan] = [], repairableCount: UInt64 = 0, repeatedSteps: [RepeatedStep] = [], warnings: [String] = []) {
+    public init(count: UInt64 = 0, plans: [RepairPlan] = [], repairableCount: UInt64 = 0, repeatedSteps: [RepeatedStep] = [], warnings: [String] = [], changes: [RepairChange] = []) {
         self.count = count
         self.plans = plans
         self.repairableCount = repairableCount
         self.repeatedSteps = repeatedSteps
         self.warnings = warnings
+        self.changes = changes
     }
 }
 
@@ -1154,11 +1252,13 @@ extension PlanBatchRepairResponse: ProtobufMessage {
             plans: try FieldReader.list(raw.pointee.n_plans, raw.pointee.plans) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.PlanBatchRepairResponse.plans") },
             repairableCount: raw.pointee.repairable_count,
             repeatedSteps: try FieldReader.list(raw.pointee.n_repeated_steps, raw.pointee.repeated_steps) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.PlanBatchRepairResponse.repeated_steps") },
-            warnings: try FieldReader.list(raw.pointee.n_warnings, raw.pointee.warnings) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.PlanBatchRepairResponse.warnings") })
+            warnings: try FieldReader.list(raw.pointee.n_warnings, raw.pointee.warnings) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.PlanBatchRepairResponse.warnings") },
+            changes: try FieldReader.list(raw.pointee.n_changes, raw.pointee.changes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.PlanBatchRepairResponse.changes") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.changes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
         for element in self.warnings.reversed() { writer.text(5, element) }
         for element in self.repeatedSteps.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
         if self.repairableCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.repairableCount)) }
@@ -1176,8 +1276,11 @@ public struct StartBatchRepairRequest: WireMessage {
     public var identity: String
     /// 0: the default of batch jobs.
     public var runsPerSecond: Double
+    /// As in PlanRepairRequest, as is the next field.
+    public var decidesAgain: Bool
+    public var steps: [String]
 
-    public init(namespace: String = "", query: String = "", allowsRepeats: Bool = false, jobID: String = "", reason: String = "", identity: String = "", runsPerSecond: Double = 0) {
+    public init(namespace: String = "", query: String = "", allowsRepeats: Bool = false, jobID: String = "", reason: String = "", identity: String = "", runsPerSecond: Double = 0, decidesAgain: Bool = false, steps: [String] = []) {
         self.namespace = namespace
         self.query = query
         self.allowsRepeats = allowsRepeats
@@ -1185,6 +1288,8 @@ public struct StartBatchRepairRequest: WireMessage {
         self.reason = reason
         self.identity = identity
         self.runsPerSecond = runsPerSecond
+        self.decidesAgain = decidesAgain
+        self.steps = steps
     }
 }
 
@@ -1209,11 +1314,15 @@ extension StartBatchRepairRequest: ProtobufMessage {
             jobID: try FieldReader.text(raw.pointee.job_id, "raftoral.StartBatchRepairRequest.job_id"),
             reason: try FieldReader.text(raw.pointee.reason, "raftoral.StartBatchRepairRequest.reason"),
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.StartBatchRepairRequest.identity"),
-            runsPerSecond: raw.pointee.runs_per_second)
+            runsPerSecond: raw.pointee.runs_per_second,
+            decidesAgain: raw.pointee.decides_again != 0,
+            steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.StartBatchRepairRequest.steps") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.steps.reversed() { writer.text(9, element) }
+        if self.decidesAgain { writer.varint(8, self.decidesAgain ? 1 : 0) }
         if self.runsPerSecond != 0 { writer.fixed64(7, self.runsPerSecond.bitPattern) }
         if !self.identity.isEmpty { writer.text(6, self.identity) }
         if !self.reason.isEmpty { writer.text(5, self.reason) }

@@ -103,11 +103,14 @@ public struct ExamineRelativeRequest: WireMessage {
     /// Not 0: the relative is the parent, and this event has started the child.
     public var initiatedEventID: Int64
     public var level: UInt32
+    /// Only release 0.4.0 reads it. Later ones return the risks, and the caller decides.
     public var allowsRepeats: Bool
     /// ResetWorkflowExecutionRequest with the reason, the identity and the request id.
     public var resetRequest: [UInt8]
+    public var decidesAgain: Bool
+    public var steps: [String]
 
-    public init(namespace: String = "", workflowID: String = "", run: String = "", initiatedEventID: Int64 = 0, level: UInt32 = 0, allowsRepeats: Bool = false, resetRequest: [UInt8] = []) {
+    public init(namespace: String = "", workflowID: String = "", run: String = "", initiatedEventID: Int64 = 0, level: UInt32 = 0, allowsRepeats: Bool = false, resetRequest: [UInt8] = [], decidesAgain: Bool = false, steps: [String] = []) {
         self.namespace = namespace
         self.workflowID = workflowID
         self.run = run
@@ -115,6 +118,8 @@ public struct ExamineRelativeRequest: WireMessage {
         self.level = level
         self.allowsRepeats = allowsRepeats
         self.resetRequest = resetRequest
+        self.decidesAgain = decidesAgain
+        self.steps = steps
     }
 }
 
@@ -139,11 +144,15 @@ extension ExamineRelativeRequest: ProtobufMessage {
             initiatedEventID: raw.pointee.initiated_event_id,
             level: raw.pointee.level,
             allowsRepeats: raw.pointee.allows_repeats != 0,
-            resetRequest: FieldReader.bytes(raw.pointee.reset_request))
+            resetRequest: FieldReader.bytes(raw.pointee.reset_request),
+            decidesAgain: raw.pointee.decides_again != 0,
+            steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.ExamineRelativeRequest.steps") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.steps.reversed() { writer.text(9, element) }
+        if self.decidesAgain { writer.varint(8, self.decidesAgain ? 1 : 0) }
         if !self.resetRequest.isEmpty { writer.bytes(7, self.resetRequest) }
         if self.allowsRepeats { writer.varint(6, self.allowsRepeats ? 1 : 0) }
         if self.level != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.level)) }

@@ -10,11 +10,12 @@ import { route, runHref } from "./visit.js";
 
 /** @typedef {Pick<Requests["RepairRun"], "namespace" | "workflowId" | "run">} Target */
 
-const NAME_COUNT_MAX = 12;
 const OBSTACLE_COUNT_MAX = 3;
 const REPAIR_REASON = { ...REASON, value: "Retry after a fix" };
 /** @type {Field} */
-const REPEATS = { name: "repeats", label: "Allow repeats: completed steps may run again", isCheck: true };
+const REPEATS = { name: "repeats", label: "Allow repeats: accept the risks of this repair", isCheck: true };
+/** @type {Field} */
+const DECIDES = { name: "decides", label: "Let the code choose the failed steps' arguments and options again", isCheck: true };
 /** @type {Record<string, string>} */
 const BATCH_POINTS = {
   last: "Only the steps that were open at the last workflow task, or that it started. A step that failed earlier is not retried.",
@@ -24,56 +25,35 @@ const BATCH_POINTS = {
 /** A plan reads the histories of all failed children, which can take long. */
 const planRepair = (/** @type {Requests["PlanRepair"]} */ request) => call("PlanRepair", request, { seconds: 70 });
 
-/** @param {string | undefined} name @param {Int} times */
-const repeated = (name = "", times) => clip(name, 60) + (int(times) > 1 ? ` ×${count(times)}` : "");
+/** @param {Values} values */
+const options = ({ repeats, decides, step }) =>
+  ({ allowsRepeats: Boolean(repeats), decidesAgain: Boolean(decides), steps: step ? [step] : [] });
 
-/**
- * "reserve, charge ×3"
- * @param {Step[]} steps
- */
-function tally(steps) {
-  /** @type {Map<string, number>} */
-  const counts = new Map();
-  for (const { name } of steps) counts.set(name, (counts.get(name) ?? 0) + 1);
-  const names = [...counts].slice(0, NAME_COUNT_MAX).map(([name, times]) => repeated(name, times));
-  return names.join(", ") + (counts.size > NAME_COUNT_MAX ? `, and ${count(counts.size - NAME_COUNT_MAX)} more` : "");
-}
+/** @param {Values} values */
+const flags = ({ repeats, decides, step }) => ({ "allow-repeats": Boolean(repeats), "decide-again": Boolean(decides), step });
 
 /** @param {string[]} texts */
 const warnings = (texts = []) => texts.map((text) => h("p.notice.stuck", text));
 
-/** @param {Raftoral.RepeatedStep[] | undefined} steps @param {Int} keptCount */
-const effects = (steps, keptCount) => facts({
-  "Runs again": steps ? h("ul", steps.map(({ kind, name, outcome, count: times }) => h("li", repeated(name, times), " ",
-    outcome === "completed" ? h("strong.stuck", `(${kind}, already completed)`) : muted(`(${kind}, ${outcome})`))))
-    : "only the workflow's code",
+/** @param {Raftoral.RepeatedStep} item */
+const changed = ({ kind, name = "", outcome, count: times }) => h("li", clip(name, 60), int(times) > 1 && ` ×${count(times)}`, " ",
+  outcome === "completed" ? h("strong.stuck", `(${kind}, already completed)`) : muted(`(${[kind, outcome].filter(Boolean).join(", ")})`));
+
+/** @param {Raftoral.RepairChange[] | undefined} changes @param {Int} keptCount */
+const effects = (changes = [], keptCount) => facts({
+  ...Object.fromEntries(changes.map(({ title, items }) => [title, items ? h("ul", items.map(changed)) : "only the workflow's code"])),
   "Is kept": int(keptCount) > 0 && plural(keptCount, "completed step"),
 });
 
 /** @param {Raftoral.RepairPlan} plan */
 const planPreview = (plan) => [
   plan.obstacle && warnings([plan.obstacle]),
-  (!plan.obstacle || plan.repeatedSteps) &&
-    h("div.plan", h("p", h("strong", plan.summary)), effects(plan.repeatedSteps, plan.keptStepCount)),
+  (!plan.obstacle || plan.needsRepeats) && h("div.plan", h("p", h("strong", plan.summary)), effects(plan.changes, plan.keptStepCount)),
   warnings(plan.warnings),
 ];
 
 /** @param {Step} step */
 const isWork = (step) => /^((local )?activity|step|child|operation|timer|sent .*)$/.test(step.kind);
-
-/** @param {Step[]} steps @param {number} point */
-function pointPreview(steps, point) {
-  // An activity that was open at the point has no result in the new run.
-  const isRepeated = (/** @type {Step} */ step) => step.id >= point || (step.kind === "activity" && (step.endEventId ?? Infinity) > point);
-  const kept = steps.filter((step) => isWork(step) && !isRepeated(step));
-  const staysFailed = (/** @type {Step} */ step) => step.tone === "failed" && (step.endEventId ?? step.id) < point;
-  return h("div.plan", facts({
-    "Runs again": tally(steps.filter(isWork).filter(isRepeated)) || "nothing",
-    "Is kept": tally(kept.filter((step) => !staysFailed(step))),
-    "Stays failed": kept.some(staysFailed) && h("strong.failed", tally(kept.filter(staysFailed))),
-    "Arrives again": tally(steps.filter((step) => step.id > point && /^(signal|update)$/.test(step.kind))),
-  }));
-}
 
 /** @param {Subject} subject @param {number | undefined} chosen */
 function pointChoices({ steps, resetPoints }, chosen) {
@@ -101,12 +81,15 @@ export async function reset(subject, chosen) {
 
 /** @param {Subject} subject @param {Target} target @param {Raftoral.RepairPlan} proposal @param {number} [chosen] */
 function openReset(subject, target, proposal, chosen) {
-  const { run, steps, resetPoints, hasFault } = subject;
+  const { run, resetPoints, hasFault } = subject;
   // A run with a fault never gets a preselected point that leaves the fault in place: the user reads the obstacle, and chooses.
   const offersRepair = !proposal.obstacle || proposal.needsRepeats || hasFault || !resetPoints.length;
-  const plans = new Lookup(async ({ point, repeats }) => (point !== "repair" ? planRepair({ ...target, eventId: point })
-    : repeats ? planRepair({ ...target, allowsRepeats: true }) : proposal));
-  let isReady = false;
+  const plans = new Lookup(async (values) => (values.point !== "repair" ? planRepair({ ...target, eventId: values.point })
+    : values.repeats || values.decides || values.step ? planRepair({ ...target, ...options(values) }) : proposal));
+  const failedNames = [...new Set(proposal.changes?.filter(({ effect }) => effect === "staysFailed" || proposal.needsRepeats)
+    .flatMap(({ items = [] }) => items).filter(({ outcome }) => outcome === "failed").map(({ name = "" }) => name))];
+  /** @type {Raftoral.RepairPlan | undefined} */
+  let shown;
   openAction({
     title: `Reset ${shortId(run)}`,
     text: "A new run continues from this point. If the workflow is still running, its current run is terminated.",
@@ -115,21 +98,26 @@ function openReset(subject, target, proposal, chosen) {
     fields: [
       { name: "point", label: "Reset to", value: String(chosen ?? (offersRepair ? "repair" : resetPoints.at(-1))),
         choices: [...(offersRepair ? [["repair", "Just before the fault"]] : []), ...pointChoices(subject, chosen)] },
-      { ...REPEATS, isShown: ({ point }) => point === "repair" && Boolean(proposal.needsRepeats) },
+      { name: "step", label: "Also retry, and keep later steps",
+        choices: [["", "No other step"], ...failedNames.map((name) => [name, clip(name, 60)])],
+        isShown: ({ point }) => point === "repair" && failedNames.length > 0 },
+      { ...DECIDES, isShown: ({ point }) => point === "repair" },
+      { ...REPEATS,
+        isShown: ({ point, repeats }) => point === "repair" && Boolean(repeats || shown?.needsRepeats || proposal.needsRepeats) },
       offersRepair ? REPAIR_REASON : REASON,
     ],
-    preview({ point, repeats }) {
-      const { answer, status } = plans.get({ point, repeats });
-      isReady = point !== "repair" || Boolean(answer && !answer.obstacle);
-      if (point === "repair") return answer ? planPreview(answer) : status;
-      return [!offersRepair && !chosen && h("p.muted", proposal.obstacle), pointPreview(steps, Number(point)), warnings(answer?.warnings)];
+    preview({ point, repeats, decides, step }) {
+      const { answer, status } = plans.get({ point, repeats, decides, step });
+      shown = answer;
+      return [!offersRepair && !chosen && h("p.muted", proposal.obstacle), answer ? planPreview(answer) : status];
     },
-    isReady: () => isReady,
-    command: ({ point, repeats, reason }) =>
-      runCommand("reset", run, { ...(point === "repair" ? { "allow-repeats": Boolean(repeats) } : { event: point }), reason, yes: true }),
-    async perform({ point, repeats, reason }, requestId) {
+    isReady: () => Boolean(shown && !shown.obstacle),
+    command: (values) => runCommand("reset", run,
+      { ...(values.point === "repair" ? flags(values) : { event: values.point }), reason: values.reason, yes: true }),
+    async perform(values, requestId) {
+      const { point, reason } = values;
       const { runId } = point === "repair"
-        ? await send("RepairRun", { ...target, allowsRepeats: Boolean(repeats), reason, identity, requestId })
+        ? await send("RepairRun", { ...target, ...options(values), confirmed: shown, reason, identity, requestId })
         : await send("ResetWorkflowExecution", { workflowExecution: run, workflowTaskFinishEventId: point, reason, identity, requestId });
       location.hash = runHref({ ...run, runId, namespace: target.namespace });
       return "The workflow was reset. This is its new run.";
@@ -146,7 +134,7 @@ function batchPreview({ plans = [], ...batch }, namespace) {
     h("div.plan", scope(plural(isSample ? batch.count : ready.length, "workflow"), namespace),
       isSample && h("p.muted", `This preview covers the first ${count(plans.length)}. Your choices apply to all.`),
       summaries.size === 1 && h("p", ...summaries),
-      ready.length > 0 && effects(batch.repeatedSteps, ready.reduce((sum, plan) => sum + int(plan.keptStepCount), 0))),
+      ready.length > 0 && effects(batch.changes, ready.reduce((sum, plan) => sum + int(plan.keptStepCount), 0))),
     warnings(batch.warnings),
     blocked.length > 0 && h("div.notice.stuck", h("div", h("strong", `${plural(blocked.length, "workflow")} will be left unchanged.`),
       [...new Map(blocked.map((plan) => [plan.obstacle, plan])).values()].slice(0, OBSTACLE_COUNT_MAX).map((plan) =>

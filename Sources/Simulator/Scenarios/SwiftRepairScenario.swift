@@ -5,13 +5,16 @@ import RaftoralTemporalMessages
 
 /// The second step of a Swift workflow fails in the run that has executed the first one. A repair completes the workflow.
 enum SwiftRepairScenario {
-    static let rule = "the repair of a Swift run keeps the steps before the failed one"
+    static let rule = "the repair of a Swift run keeps the steps before the failed one, and its key"
 
     static func register(in registry: inout WorkflowRegistry) {
         registry.register("repairable") { (context, _: Int) in
-            let first = try await context.step("reserve") { token in "\(token.run)" }
+            let first = try await context.step("reserve") { token in ["\(token.run)", "\(token)"] }
             return try await context.step("charge") { token -> Int in
-                guard "\(token.run)" != first else { throw NonRetryable(WorkflowFailure("the bank is down")) }
+                var reserving = token
+                reserving.position = 0
+                guard "\(reserving)" == first[1] else { throw NonRetryable(WorkflowFailure("the key has changed")) }
+                guard "\(token.run)" != first[0] else { throw NonRetryable(WorkflowFailure("the bank is down")) }
                 return 1
             }
         }

@@ -92,7 +92,7 @@ def test_flags_of_commands(help_of):
     for where, words in shown_commands():
         path = ()
         for word in words:
-            if not re.search(rf"^  {re.escape(word)}(,| |$)", help_of(path).partition("SUBCOMMANDS:")[2], re.MULTILINE):
+            if not re.search(rf"^  ([a-z-]+, )*{re.escape(word)}(,| |$)", help_of(path).partition("SUBCOMMANDS:")[2], re.MULTILINE):
                 break
             path += (word,)
         if not path and words not in (["--version"], ["PORT"]):

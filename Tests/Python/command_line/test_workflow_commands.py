@@ -219,7 +219,8 @@ def test_a_night_on_call_needs_only_raftoral(night):
     night(f"{again} misspelt-type --type Order")
     night(f"""{again} misspelt-activity --input '"charge"' --input '"payments"'""")
     assert "Nondeterminism" in night("workflow history changed-code")
-    assert "activity reserve" in night("workflow reset changed-code --yes")
+    assert "activity reserve would run again" in night("workflow reset changed-code --yes", code=1)
+    assert "activity reserve" in night("workflow repair changed-code --yes --allow-repeats")
 
     for name in STUCK.keys() - {"changed-code"}:
         assert night.json(f"workflow result {name}")["status"] == "completed"

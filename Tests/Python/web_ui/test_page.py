@@ -134,7 +134,7 @@ def test_a_swift_workflow_starts_and_its_repeated_steps_fold(tab):
     tab.shows("→ 55", within=tab.row("fibonacci-10"))
     tab.row("fibonacci-91").get_by_role("button").click()
     tab.begin("Reset to here…", reason="again")
-    tab.shows(re.compile("Runs again *fibonacci-91, fibonacci-92 *Is kept"), within=tab.dialog)
+    tab.shows(re.compile(r"Runs again *fibonacci-91 \(step, already completed\) *fibonacci-92 \(step, already completed\) *Is kept *90 "), within=tab.dialog)
     before = tab.page.url
     tab.confirm()
     expect(tab.page).not_to_have_url(before)
@@ -251,11 +251,11 @@ def test_a_reset_says_what_runs_again(tab, player, by):
     base = player.describe().workflow_execution_info.execution.run_id
     tab.open("run", id=player.name, run=base)
     tab.begin("Reset…")
-    tab.shows(re.compile("Runs again *nothing *Is kept *reserve"), within=tab.dialog)
+    tab.shows(re.compile("Runs again *only the workflow's code.*Is kept *1 completed step"), within=tab.dialog)
     tab.page.keyboard.press("Escape")
     tab.row("reserve").get_by_role("button").click()
     tab.begin("Reset to here…", reason="again")
-    tab.shows(re.compile("Runs again *reserve *Arrives again *approve"), within=tab.dialog)
+    tab.shows(re.compile(r"Runs again *reserve \(activity, already completed\).*Arrives again *approve"), within=tab.dialog)
     tab.confirm(by)
     if by == "command":
         tab.main.get_by_role("link", name="next run").click()

@@ -71,6 +71,9 @@ def test_the_preselected_choices_repair_failed_runs_and_runs_that_no_longer_repl
     tab.shows("20 workflows are stuck", re.compile(r"20 \w+ have failed"), within=tab.main.locator("h1"))
     for row, action, step in ("BankDown", "Retry from the failed step…", "charge"), ("no longer replays", "Reset…", "print"):
         tab.begin(action, within=tab.row(row))
+        if step == "print":
+            tab.shows("20 workflows will be left unchanged", "print would run again", within=tab.dialog)
+            tab.dialog.get_by_label("Allow repeats").check()
         tab.shows("This acts on 20 workflows", player.namespace, f"{step} ×20", "39 completed steps", within=tab.dialog.locator(".plan"))
         expect(tab.dialog).not_to_contain_text("reserve")
         tab.confirm()
@@ -93,7 +96,7 @@ def test_a_failed_run_is_retried_from_its_failed_step(tab, player, view, by):
     tab.begin("Retry from the failed step…")
     if view == "run":
         tab.dialog.get_by_label("Reset to").select_option("16")
-        tab.shows(re.compile("Stays failed *Charge"), within=tab.dialog)
+        tab.shows(re.compile("Stays failed or cancelled *Charge"), within=tab.dialog)
         tab.dialog.get_by_label("Reset to").select_option("repair")
     else:
         expect(tab.main.locator("h1 img")).to_have_attribute("alt", "warning")
@@ -113,7 +116,8 @@ def test_a_run_that_has_compensated_is_retried_only_on_request(tab, player):
         tab.dialog.get_by_label("Allow repeats").check()
         tab.shows("Unpack (activity, already completed)", "--allow-repeats", within=tab.dialog)
     tab.confirm()
-    assert len(player.task().history.events) == 12
+    assert len(player.task().history.events) == 16
+    assert [one.activity_type.name for one in player.describe().pending_activities] == ["Charge"]
 
 
 @by_both

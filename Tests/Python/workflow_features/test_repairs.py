@@ -68,8 +68,8 @@ class Shop:
     def repair(self, name, **fields):
         return self.repairs.RepairRun(pb.RepairRunRequest(workflow_id=name, **fields))
 
-    def batch(self, query):
-        self.repairs.StartBatchRepair(pb.StartBatchRepairRequest(query=query, job_id=(job := uuid.uuid4().hex), reason="fixed"))
+    def batch(self, query, **fields):
+        self.repairs.StartBatchRepair(pb.StartBatchRepairRequest(query=query, job_id=(job := uuid.uuid4().hex), reason="fixed", **fields))
         return self.job(job)
 
     def job(self, job):
@@ -120,7 +120,10 @@ def test_a_failed_run_completes_with_each_step_once(shop, shape):
 @pytest.mark.parametrize(("shape", "steps"), [("renamed", "new old reserve"), ("inserted", "new reserve")])
 def test_a_run_that_no_longer_replays_continues_before_the_changed_step(shop, shape, steps):
     shop.change_code(shape)
-    assert shop.batch(f"WorkflowId = '{shape}'") == (1, 0)
+    drops_a_step = shape == "renamed"
+    if drops_a_step:
+        assert shop.batch(f"WorkflowId = '{shape}'") == (0, 1)
+    assert shop.batch(f"WorkflowId = '{shape}'", allows_repeats=drops_a_step) == (1, 0)
     assert shop.steps(shape) == steps
 
 
@@ -157,7 +160,7 @@ def test_an_old_replay_error_repeats_no_step_of_a_stopped_run(shop):
 def test_an_ambiguous_error_takes_the_last_step_and_names_the_first(shop):
     shop.change_code("looped")
     plan = shop.plan("looped")
-    assert plan.event_id == 10 and "reset to event 4," in plan.warnings[-1]
+    assert plan.event_id == 10 and any("reset to event 4," in warning for warning in plan.warnings)
 
 
 def test_a_delayed_run_does_not_start_early(shop):

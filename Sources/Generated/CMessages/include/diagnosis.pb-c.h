@@ -28,6 +28,7 @@ typedef struct Raftoral__SearchWorkflowsRequest Raftoral__SearchWorkflowsRequest
 typedef struct Raftoral__SearchWorkflowsResponse Raftoral__SearchWorkflowsResponse;
 typedef struct Raftoral__PlanRepairRequest Raftoral__PlanRepairRequest;
 typedef struct Raftoral__RepairPlan Raftoral__RepairPlan;
+typedef struct Raftoral__RepairChange Raftoral__RepairChange;
 typedef struct Raftoral__RepeatedStep Raftoral__RepeatedStep;
 typedef struct Raftoral__RepairRunRequest Raftoral__RepairRunRequest;
 typedef struct Raftoral__RepairRunResponse Raftoral__RepairRunResponse;
@@ -535,17 +536,31 @@ struct  Raftoral__PlanRepairRequest
    */
   char *run;
   /*
-   * steps before the fault may run again where no point avoids that
+   * consents to all risks of the plan
    */
   protobuf_c_boolean allows_repeats;
   /*
    * not 0: describes ResetWorkflowExecution to this event instead
    */
   int64_t event_id;
+  /*
+   * the workflow code begins the failed steps again, and chooses their arguments and options
+   */
+  protobuf_c_boolean decides_again;
+  /*
+   * to retry, by name or event id, at most 100. Naming a step consents to its own risks
+   */
+  size_t n_steps;
+  char **steps;
+  /*
+   * with `event_id`: that reset does not reapply them
+   */
+  protobuf_c_boolean drops_signals;
+  protobuf_c_boolean drops_updates;
 };
 #define RAFTORAL__PLAN_REPAIR_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__plan_repair_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0 }
 
 
 struct  Raftoral__RepairPlan
@@ -570,7 +585,7 @@ struct  Raftoral__RepairPlan
   int64_t event_id;
   int64_t fault_event_id;
   /*
-   * what will run again, also in children; at most 100 names
+   * the items of the changes `retried` and `forgotten`
    */
   size_t n_repeated_steps;
   Raftoral__RepeatedStep **repeated_steps;
@@ -584,25 +599,60 @@ struct  Raftoral__RepairPlan
   size_t n_warnings;
   char **warnings;
   /*
-   * steps before the fault would run again, or some completed after it: an obstacle without `allows_repeats`
+   * there are risks: an obstacle without `allows_repeats`
    */
   protobuf_c_boolean needs_repeats;
+  /*
+   * how the new runs differ from the old ones, also in children. The first one is `retried`
+   */
+  size_t n_changes;
+  Raftoral__RepairChange **changes;
+  /*
+   * what needs consent, at most 10. With consent they are among the warnings, too
+   */
+  size_t n_risks;
+  char **risks;
 };
 #define RAFTORAL__REPAIR_PLAN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__repair_plan__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0,NULL, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0,NULL, 0, 0,NULL, 0,NULL }
+
+
+struct  Raftoral__RepairChange
+{
+  ProtobufCMessage base;
+  /*
+   * retried, forgotten, revived, …: see `RepairEffect` in Sources/Features/Repairs
+   */
+  char *effect;
+  /*
+   * "Runs again"
+   */
+  char *title;
+  /*
+   * at most 100 names
+   */
+  size_t n_items;
+  Raftoral__RepeatedStep **items;
+};
+#define RAFTORAL__REPAIR_CHANGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__repair_change__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL }
 
 
 struct  Raftoral__RepeatedStep
 {
   ProtobufCMessage base;
   /*
-   * step (of Swift), activity, local activity, child workflow, Nexus operation, signal, cancellation
+   * step (of Swift), activity, local activity, child workflow, Nexus operation, signal, cancellation,
    */
   char *kind;
+  /*
+   * timer, received signal, update
+   */
   char *name;
   /*
-   * in the old run: failed, completed, unfinished
+   * of a step in the old run: failed, completed, unfinished
    */
   char *outcome;
   uint64_t count;
@@ -628,10 +678,20 @@ struct  Raftoral__RepairRunRequest
    * a repeated call with the same id returns the same run
    */
   char *request_id;
+  /*
+   * as in PlanRepairRequest, as is the next field
+   */
+  protobuf_c_boolean decides_again;
+  size_t n_steps;
+  char **steps;
+  /*
+   * the preview. If it is set, the call fails rather than do more
+   */
+  Raftoral__RepairPlan *confirmed;
 };
 #define RAFTORAL__REPAIR_RUN_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__repair_run_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0,NULL, NULL }
 
 
 struct  Raftoral__RepairRunResponse
@@ -660,10 +720,16 @@ struct  Raftoral__PlanBatchRepairRequest
    */
   char *query;
   protobuf_c_boolean allows_repeats;
+  /*
+   * as in PlanRepairRequest, as is the next field
+   */
+  protobuf_c_boolean decides_again;
+  size_t n_steps;
+  char **steps;
 };
 #define RAFTORAL__PLAN_BATCH_REPAIR_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__plan_batch_repair_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL }
 
 
 struct  Raftoral__PlanBatchRepairResponse
@@ -683,10 +749,12 @@ struct  Raftoral__PlanBatchRepairResponse
   Raftoral__RepeatedStep **repeated_steps;
   size_t n_warnings;
   char **warnings;
+  size_t n_changes;
+  Raftoral__RepairChange **changes;
 };
 #define RAFTORAL__PLAN_BATCH_REPAIR_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__plan_batch_repair_response__descriptor) \
-    , 0, 0,NULL, 0, 0,NULL, 0,NULL }
+    , 0, 0,NULL, 0, 0,NULL, 0,NULL, 0,NULL }
 
 
 struct  Raftoral__StartBatchRepairRequest
@@ -702,10 +770,16 @@ struct  Raftoral__StartBatchRepairRequest
    * 0: the default of batch jobs
    */
   double runs_per_second;
+  /*
+   * as in PlanRepairRequest, as is the next field
+   */
+  protobuf_c_boolean decides_again;
+  size_t n_steps;
+  char **steps;
 };
 #define RAFTORAL__START_BATCH_REPAIR_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__start_batch_repair_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL }
 
 
 struct  Raftoral__StartBatchRepairResponse
@@ -1565,6 +1639,25 @@ Raftoral__RepairPlan *
 void   raftoral__repair_plan__free_unpacked
                      (Raftoral__RepairPlan *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__RepairChange methods */
+void   raftoral__repair_change__init
+                     (Raftoral__RepairChange         *message);
+size_t raftoral__repair_change__get_packed_size
+                     (const Raftoral__RepairChange   *message);
+size_t raftoral__repair_change__pack
+                     (const Raftoral__RepairChange   *message,
+                      uint8_t             *out);
+size_t raftoral__repair_change__pack_to_buffer
+                     (const Raftoral__RepairChange   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RepairChange *
+       raftoral__repair_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__repair_change__free_unpacked
+                     (Raftoral__RepairChange *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__RepeatedStep methods */
 void   raftoral__repeated_step__init
                      (Raftoral__RepeatedStep         *message);
@@ -2233,6 +2326,9 @@ typedef void (*Raftoral__PlanRepairRequest_Closure)
 typedef void (*Raftoral__RepairPlan_Closure)
                  (const Raftoral__RepairPlan *message,
                   void *closure_data);
+typedef void (*Raftoral__RepairChange_Closure)
+                 (const Raftoral__RepairChange *message,
+                  void *closure_data);
 typedef void (*Raftoral__RepeatedStep_Closure)
                  (const Raftoral__RepeatedStep *message,
                   void *closure_data);
@@ -2503,6 +2599,7 @@ extern const ProtobufCMessageDescriptor raftoral__search_workflows_request__desc
 extern const ProtobufCMessageDescriptor raftoral__search_workflows_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__plan_repair_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__repair_plan__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__repair_change__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__repeated_step__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__repair_run_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__repair_run_response__descriptor;

@@ -80,15 +80,21 @@ struct  Raftoral__ExamineRelativeRequest
    */
   int64_t initiated_event_id;
   uint32_t level;
+  /*
+   * only release 0.4.0 reads it. Later ones return the risks, and the caller decides
+   */
   protobuf_c_boolean allows_repeats;
   /*
    * ResetWorkflowExecutionRequest with the reason, the identity and the request id
    */
   ProtobufCBinaryData reset_request;
+  protobuf_c_boolean decides_again;
+  size_t n_steps;
+  char **steps;
 };
 #define RAFTORAL__EXAMINE_RELATIVE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__examine_relative_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, {0,NULL} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, {0,NULL}, 0, 0,NULL }
 
 
 struct  Raftoral__ExamineRelativeResponse

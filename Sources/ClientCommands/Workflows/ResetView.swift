@@ -1,0 +1,78 @@
+import RaftoralArguments
+import RaftoralMessages
+
+/// The choices of a repair, for one workflow or for a batch job.
+struct RepairFlags: ArgumentGroup {
+    @Flag(help: "Repair in spite of the risks that the preview names, such as completed steps that may run again.")
+    var allowRepeats = false
+    @Flag(
+        help: "Let the workflow code begin the failed steps again, so that a fix of their arguments or options applies."
+    )
+    var decideAgain = false
+    @Option(
+        help: "Also retry the failed steps with this name or event id, and keep the steps after them. May be repeated.")
+    var step: [String] = []
+
+    var isGiven: Bool { allowRepeats || decideAgain || !step.isEmpty }
+
+    /// A node of release 0.4.0 lists no changes. It would ignore these flags, and repeat steps without asking.
+    static func requireCurrentRelease(_ changes: [RepairChange]) throws(ClientFailure) {
+        guard changes.isEmpty else { return }
+        throw ClientFailure(
+            "The node runs an older release, whose repairs can repeat steps. Upgrade the cluster first.")
+    }
+}
+
+/// The preview of a repair or a reset.
+struct ResetView: Encodable {
+    var workflowID, runUUID, summary: String
+    var obstacle, newRunUUID: String?
+    var eventID: Int64
+    var repeatedSteps: [RepeatedStepView]
+    var changes: [ChangeView]
+    var keptStepCount: UInt64
+    var risks, warnings: [String]
+
+    init(_ plan: RepairPlan) {
+        (workflowID, runUUID, summary, eventID) = (plan.workflowID, plan.runID, plan.summary, plan.eventID)
+        (keptStepCount, risks, warnings) = (plan.keptStepCount, plan.risks, plan.warnings)
+        repeatedSteps = plan.repeatedSteps.map(RepeatedStepView.init)
+        // A node of release 0.4.0 lists only the steps.
+        let known = [RepairChange(effect: "retried", title: "Runs again", items: plan.repeatedSteps)]
+        changes = (plan.changes.isEmpty ? known : plan.changes).map(ChangeView.init)
+        obstacle = plan.obstacle.isEmpty ? nil : plan.obstacle
+    }
+
+    var lines: [String] {
+        guard obstacle == nil || !risks.isEmpty else { return [] }
+        var lines = ["\(workflowID), run \(runUUID): \(summary)"] + changes.flatMap(\.lines)
+        lines.append("Completed steps that are kept: \(keptStepCount)")
+        return lines + warnings.map { "▲ \($0)" }
+    }
+}
+
+struct ChangeView: Encodable {
+    var effect, title: String
+    var items: [RepeatedStepView]
+
+    init(_ change: RepairChange) {
+        (effect, title) = (change.effect, change.title)
+        items = change.items.map(RepeatedStepView.init)
+    }
+
+    var lines: [String] {
+        items.isEmpty ? ["\(title): only workflow code, no recorded step"] : ["\(title):"] + items.map(\.line)
+    }
+}
+
+struct RepeatedStepView: Encodable {
+    var kind, name, outcome: String
+    var count: UInt64
+
+    init(_ step: RepeatedStep) { (kind, name, outcome, count) = (step.kind, step.name, step.outcome, step.count) }
+
+    fileprivate var line: String {
+        let words = [kind, name, count > 1 ? "×\(count)" : "", outcome.isEmpty ? "" : "(\(outcome))"]
+        return "  " + words.filter { !$0.isEmpty }.joined(separator: " ")
+    }
+}

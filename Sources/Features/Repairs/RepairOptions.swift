@@ -1,0 +1,52 @@
+import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralTemporalMessages
+
+/// What the operator has chosen for a repair.
+struct RepairOptions: Sendable {
+    /// Steps that an operator may name for one repair.
+    static let namedStepCountMax = 100
+
+    /// Consent to all risks.
+    var allowsRepeats = false
+    /// The workflow code begins the failed steps again, and chooses their arguments and options.
+    var decidesAgain = false
+    /// Names of steps, or ids of their first events.
+    var steps: [String] = []
+    /// Only for the preview of an ordinary reset.
+    var dropsSignals = false
+    var dropsUpdates = false
+
+    var problem: String? {
+        guard steps.count <= Self.namedStepCountMax, steps.allSatisfy({ $0.utf8.count <= Validation.nameByteCountMax })
+        else {
+            return "a repair may name \(Self.namedStepCountMax) steps, with \(Validation.nameByteCountMax) bytes each: "
+                + "name their types"
+        }
+        return nil
+    }
+
+    func names(_ step: RunStep) -> Bool { steps.contains { $0 == step.name || Int64($0) == step.eventID } }
+
+    /// The ids of events mean something only in the selected run.
+    var forChildren: Self { Self(decidesAgain: decidesAgain, steps: steps.filter { Int64($0) == nil }) }
+}
+
+/// A message that carries the options of a repair.
+protocol RepairChoices {
+    var allowsRepeats: Bool { get }
+    var decidesAgain: Bool { get }
+    var steps: [String] { get }
+}
+
+extension RepairChoices {
+    var options: RepairOptions { RepairOptions(allowsRepeats: allowsRepeats, decidesAgain: decidesAgain, steps: steps) }
+}
+
+extension PlanRepairRequest: RepairChoices {}
+extension RepairRunRequest: RepairChoices {}
+extension PlanBatchRepairRequest: RepairChoices {}
+extension StartBatchRepairRequest: RepairChoices {}
+extension ExamineRelativeRequest: RepairChoices {}
+extension BatchVariant: RepairChoices {}

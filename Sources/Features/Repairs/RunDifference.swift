@@ -1,0 +1,193 @@
+import RaftoralEngine
+import RaftoralMessages
+
+/// How the run of a repair or a reset differs from the old one. This is the preview, and it alone decides what needs consent: each
+/// step, timer and message of the history is either the same in both runs, or in the plan.
+struct RunDifference {
+    private(set) var plan: RepairPlan
+    /// The new run lacks a step that the code had begun, and that is not retried.
+    private(set) var forgetsSteps = false
+    private let point: RepairPoint
+    private let options: RepairOptions
+
+    /// - Parameter plan: has what the repairs of the children change.
+    init(
+        _ run: Execution, _ steps: RunSteps, _ point: RepairPoint, _ options: RepairOptions, at milliseconds: Int64,
+        adding plan: RepairPlan = RepairPlan()
+    ) {
+        self.plan = plan
+        self.point = point
+        self.options = options
+        self.plan.add(warnings: point.warnings)
+        let firstFailureID = point.retried.compactMap { steps[$0]?.endID }.min() ?? .max
+        for step in steps.all {
+            if point.drops(step) {
+                compare(dropped: step)
+            } else {
+                compare(kept: step, isAfterFailure: step.begunID > firstFailureID, in: run)
+            }
+        }
+        for timer in steps.timeline.timers { compare(timer, at: milliseconds) }
+        compareMessages(steps.timeline)
+        compareStart(of: run, steps)
+    }
+
+    /// An ordinary reset does what the operator has asked for, so its risks are warnings.
+    private mutating func add(risk: String, of step: RunStep? = nil) {
+        let hasConsent = point.reason == .choice || step.map(options.names) == true
+        if hasConsent { plan.add(warnings: [risk]) } else { plan.add(risks: [risk]) }
+    }
+
+    // MARK: - Steps
+
+    /// The new run does not have the event that began the step.
+    private mutating func compare(dropped step: RunStep) {
+        if step.child != nil, !step.hasEnded {
+            plan.add(warnings: [
+                "The \(step.title) may still be running, and the new run does not take it over. Terminate it first."
+            ])
+        }
+        guard point.reason != .choice else { return plan.add(.retried, step) }
+        if point.retried.contains(step.eventID) { return compare(restarted: step) }
+        plan.add(.forgotten, step)
+        if step.begunID < point.faultID {
+            add(risk: "The \(step.title) began before the fault, and would run again.")
+        } else if point.reason != .nonDeterminism {
+            add(
+                risk:
+                    "The \(step.title) ran after the failure, perhaps to compensate for earlier steps. It is not undone, and may run again."
+            )
+        } else if step.kind == .activity, !step.hasEnded, !step.isInDoubt {
+            // No worker has had it.
+            return
+        } else {
+            add(risk: "The \(step.title) would run again if the code still has it. It is not undone.")
+        }
+        forgetsSteps = true
+    }
+
+    /// The workflow code begins a failed step again.
+    private mutating func compare(restarted step: RunStep) {
+        plan.add(.retried, step)
+        checkHandledFailure(behind: step)
+        if step.child != nil { add(risk: "The \(step.title) would run again from its beginning.") }
+        if step.isInDoubt, step.kind != .step || options.decidesAgain {
+            add(risk: "The \(step.title) may have taken effect, and would get a new idempotency key.", of: step)
+        }
+        if step.progress == .kept {
+            add(risk: "The \(step.title) would begin without its heartbeat details, and repeat that work.", of: step)
+        }
+        checkProgress(of: step)
+    }
+
+    private mutating func compare(kept step: RunStep, isAfterFailure: Bool, in run: Execution) {
+        if isAfterFailure, !point.retried.contains(step.eventID) {
+            plan.add(.keptAfterFailure, step)
+            plan.add(warnings: [
+                "If a step that is kept depends on the failure, the new run gets stuck with a non-determinism error."
+            ])
+        }
+        // A repair keeps the outcomes after its point. An ordinary reset keeps all but those of activities.
+        let isOpen = !step.hasEnded || point.reason == .choice && step.kind == .activity && step.endID >= point.eventID
+        guard isOpen || point.retried.contains(step.eventID) else {
+            if step.outcome == .completed { plan.keptStepCount += 1 } else { plan.add(.staysFailed, step) }
+            return
+        }
+        if step.child != nil {
+            // `RepairPlanner` has compared the child's own runs.
+            guard !step.hasEnded, step.isCancelledByEnd, !run.isRunning else { return }
+            return add(
+                risk: "The \(step.title) was asked to cancel when its parent ended. It may have undone its work.",
+                of: step)
+        }
+        guard step.kind == .activity || step.hasEnded else { return }
+        guard step.cancelRequestID >= point.eventID || point.reason == .choice else {
+            return plan.add(.staysFailed, step)
+        }
+        plan.add(.retried, step)
+        if point.reason != .choice { compare(resumed: step) }
+    }
+
+    /// The step gets one more attempt. Activities and Swift steps keep their idempotency keys.
+    private mutating func compare(resumed step: RunStep) {
+        checkHandledFailure(behind: step)
+        checkProgress(of: step)
+        guard step.isInDoubt, step.kind != .step else { return }
+        if step.kind != .activity {
+            add(risk: "The \(step.title) may have taken effect, and would get a new idempotency key.", of: step)
+        } else if !step.allowsRetries {
+            add(risk: "The \(step.title) allows a single attempt, and that may have taken effect.", of: step)
+        }
+    }
+
+    private mutating func checkHandledFailure(behind step: RunStep) {
+        if let risk = point.riskOfReviving(step) { add(risk: risk, of: step) }
+    }
+
+    private mutating func checkProgress(of step: RunStep) {
+        let text = "The heartbeat details of \(step.title) were not kept, so it would begin without any."
+        if step.progress == .lost || step.progress == .unknown && step.hasHeartbeatTimeout {
+            add(risk: text, of: step)
+        } else if step.progress == .unknown {
+            plan.add(warnings: ["If \(step.title) had heartbeat details, they were not kept."])
+        }
+    }
+
+    // MARK: - Timers and messages
+
+    private mutating func compare(_ timer: RunTimeline.Timer, at milliseconds: Int64) {
+        guard timer.endID >= point.eventID else { return }
+        let effect: RepairEffect =
+            timer.eventID >= point.eventID
+            ? .startsAgain : timer.dueMilliseconds <= milliseconds ? .due : .keepsDeadline
+        plan.add(effect, RepeatedStep(kind: "timer", name: timer.id, count: 1))
+        if effect == .due {
+            add(risk: "The timer \(timer.id.shortened(to: 100)) is due, and would fire before anything else happens.")
+        }
+    }
+
+    private mutating func compareMessages(_ timeline: RunTimeline) {
+        for signal in timeline.signals where signal.eventID >= point.eventID {
+            let item = RepeatedStep(kind: "received signal", name: signal.name, count: 1)
+            plan.add(options.dropsSignals ? .lost : .arrivesAgain, item)
+        }
+        for update in timeline.updates {
+            let item = RepeatedStep(kind: "update", name: update.name, count: 1)
+            if update.acceptedID ?? update.eventID >= point.eventID {
+                let isLost = options.dropsUpdates && update.eventID >= point.eventID
+                plan.add(isLost ? .lost : .arrivesAgain, item)
+                guard update.acceptedID != nil, !isLost else { continue }
+                add(
+                    risk:
+                        "The update \(update.name.shortened(to: 100)) was accepted. The new run may reject it, or answer otherwise."
+                )
+            } else if update.answeredID ?? 0 >= point.eventID {
+                plan.add(.answeredAgain, item)
+            }
+        }
+        guard timeline.cancelRequestID ?? 0 >= point.eventID else { return }
+        plan.add(.lost, RepeatedStep(kind: "request to cancel the workflow", count: 1))
+        add(risk: "The workflow was asked to cancel. The new run would continue without that request.")
+    }
+
+    private mutating func compareStart(of run: Execution, _ steps: RunSteps) {
+        if steps.all.contains(where: { $0.kind == .localActivity }) {
+            plan.add(warnings: ["A local activity that was unfinished has left no event. It would run again, too."])
+        }
+        // A run that continues as new may wait for up to a second without anybody asking for a delay.
+        if point.reason == .stop, steps.timeline.tasks.isEmpty,
+            run.state.executionMilliseconds - run.state.closedMilliseconds > 1_000
+        {
+            add(risk: "The workflow was stopped before it was due to start. The new run would start immediately.")
+        }
+    }
+}
+
+extension RepairPoint {
+    /// Nil unless the step was open when the code handled a failure, or was asked to cancel.
+    func riskOfReviving(_ step: RunStep) -> String? {
+        guard step.begunID < handledID, step.endID > handledID else { return nil }
+        return
+            "The \(step.title) was still open when the workflow handled a failure or a cancellation, so it may have been given up."
+    }
+}

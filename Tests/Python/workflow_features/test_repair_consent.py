@@ -1,0 +1,245 @@
+"""What a repair keeps, and what needs consent. The worker is played by hand, so each history is exact."""
+
+import time
+
+import diagnosis_pb2 as pb
+import diagnosis_pb2_grpc as rpc
+import grpc
+import pytest
+
+from support.nodes import Processes, wait_for
+from support.temporal_player import LONG, SHORT, Player, command, payloads
+
+ONCE = {"retry_policy": {"maximum_attempts": 1}}
+DOWN = {"message": "the bank is down", "application_failure_info": {"non_retryable": True}}
+
+
+class Order(Player):
+    def __init__(self, node, processes, name):
+        super().__init__(node.channel, name)
+        self.node, self.processes, self.repairs = node, processes, rpc.RepairServiceStub(node.channel)
+
+    def step(self, name, **fields):
+        return self.schedule(name, activity_type={"name": name}, **fields)
+
+    def take(self, count=1):
+        return {task.activity_id: task for task in (self.activity_task() for _ in range(count))}
+
+    def fail(self, task, **fields):
+        self.call("RespondActivityTaskFailed", task_token=task.task_token, failure=DOWN, **fields)
+
+    def finish(self, task):
+        self.call("RespondActivityTaskCompleted", task_token=task.task_token)
+
+    def decide(self, *commands):
+        self.complete(self.task(), *commands)
+
+    def give_up(self, message=DOWN["message"]):
+        self.decide(command("fail_workflow_execution", failure={"message": message}))
+
+    def plan(self, **fields):
+        return self.repairs.PlanRepair(pb.PlanRepairRequest(workflow_id=self.name, **fields))
+
+    def changes(self, **fields):
+        return {change.effect: " ".join(item.name for item in change.items) for change in self.plan(**fields).changes}
+
+    def repair(self, **fields):
+        return self.repairs.RepairRun(pb.RepairRunRequest(workflow_id=self.name, **fields))
+
+    def command(self, words):
+        code, out, error = self.processes.run(*words.split(), "--address", self.node.address)
+        return code, out + error
+
+    def kinds(self):
+        return [event.WhichOneof("attributes").removesuffix("_event_attributes") for event in self.history().history.events]
+
+
+@pytest.fixture(scope="module")
+def cluster(program, tmp_path_factory):
+    processes = Processes(program, tmp_path_factory.mktemp("consent"))
+    try:
+        yield processes.node("--bootstrap", "--in-memory").wait_until_running(), processes
+    finally:
+        processes.end_all()
+
+
+@pytest.fixture
+def order(cluster, request):
+    return Order(*cluster, request.node.name)
+
+
+def test_a_retried_activity_has_its_heartbeat_details_and_its_run_id_through_two_repairs(order):
+    order.run(order.step("pay"))
+    first = order.activity_task()
+    order.fail(first, last_heartbeat_details=payloads(3))
+    for _ in range(2):
+        order.give_up()
+        new_run = order.repair().run_id
+        task = order.activity_task()
+        assert (task.heartbeat_details.payloads[0].data, task.attempt) == (b"3", 1)
+        assert task.workflow_execution.run_id == first.workflow_execution.run_id != new_run
+        order.call("RespondActivityTaskFailedById", workflow_id=order.name, run_id=task.workflow_execution.run_id, activity_id="pay", failure=DOWN)
+    assert order.kinds().count("activity_task_failed") == 1
+
+
+def test_a_report_for_an_old_run_does_not_reach_an_activity_that_began_later(order):
+    order.run(order.step("pay"))
+    order.fail(old := order.activity_task())
+    order.give_up()
+    order.repair(decides_again=True)
+    order.decide(order.step("pay"))
+    assert order.activity_task().workflow_execution.run_id != old.workflow_execution.run_id
+    late = order.attempt("RespondActivityTaskCompletedById", workflow_id=order.name, run_id=old.workflow_execution.run_id, activity_id="pay")
+    assert late.code == grpc.StatusCode.NOT_FOUND
+
+
+def test_heartbeat_details_that_had_no_room_need_consent(order):
+    order.run(*(order.step(name) for name in "abc"))
+    tasks = order.take(3)
+    for name in "abc":
+        order.fail(tasks[name], last_heartbeat_details=payloads("x" * 600_000))
+    order.give_up()
+    assert list(order.plan().risks) == ["The heartbeat details of activity a were not kept, so it would begin without any."]
+
+
+def test_deciding_again_needs_consent_to_lose_heartbeat_details(order):
+    order.run(order.step("pay"))
+    order.fail(order.activity_task(), last_heartbeat_details=payloads(3))
+    order.give_up()
+    assert not order.plan().obstacle and "without its heartbeat details" in order.plan(decides_again=True).obstacle
+
+
+def test_a_failure_is_blanked_and_all_other_events_keep_their_ids(order):
+    order.run(order.step("a"), order.step("b"))
+    tasks = order.take(2)
+    order.fail(tasks["a"])
+    order.decide()
+    order.signal()
+    order.decide()
+    order.finish(tasks["b"])
+    order.give_up("1 of 2 payouts failed")
+    before = order.history().history.events
+    assert order.changes() == {"retried": "a"}
+    order.repair()
+    after = order.history().history.events
+    assert [old.event_id for old, new in zip(before[:-2], after, strict=False) if old != new] == [7, 8]
+    assert after[6].worker_may_ignore and order.activity_task().activity_id == "a"
+
+
+def test_a_named_step_is_retried_and_the_other_branch_is_kept(order):
+    order.run(order.step("a"), order.step("b"))
+    tasks = order.take(2)
+    order.fail(tasks["a"])
+    order.decide()
+    order.finish(tasks["b"])
+    order.decide(order.step("b2"))
+    order.finish(order.activity_task())
+    order.give_up()
+    assert order.changes() == {"retried": "a", "forgotten": "b2"} and order.plan().needs_repeats
+    assert order.changes(steps=["a"]) == order.changes(steps=["5"]) == {"retried": "a", "keptAfterFailure": "b2"}
+    assert "no failed or unfinished step 'b'" in order.plan(steps=["b"]).obstacle
+    assert order.command(f"workflow repair {order.name} --step a --yes")[0] == 0
+    assert order.kinds().count("activity_task_completed") == 2 and order.activity_task().activity_id == "a"
+
+
+def test_naming_a_step_does_not_keep_what_only_its_failure_has_caused(order):
+    order.run(order.step("ship"))
+    order.fail(order.activity_task())
+    order.decide(order.step("refund"))
+    order.finish(order.activity_task())
+    order.give_up()
+    assert "refund ran after the failure" in order.plan(steps=["ship"]).obstacle
+    code, text = order.command(f"workflow repair {order.name} --yes")
+    assert code == 1 and "Is not undone, and may run again:\n  activity refund (completed)" in text
+
+
+@pytest.mark.parametrize(("options", "is_taken", "needs_consent"), [(ONCE, True, True), (ONCE, False, False), ({}, True, False)])
+def test_an_unfinished_sibling_needs_consent_if_its_only_attempt_has_begun(order, options, is_taken, needs_consent):
+    order.run(order.step("reserve"), order.step("charge", task_queue={"name": order.name if is_taken else "nobody"}, **options))
+    order.fail(order.take(1 + is_taken)["reserve"])
+    order.give_up()
+    assert order.changes() == {"retried": "reserve charge"} and bool(order.plan().obstacle) == needs_consent
+    assert not order.plan(steps=["charge"]).obstacle
+
+
+def test_a_single_attempt_that_timed_out_needs_consent(order):
+    order.run(order.step("charge", start_to_close_timeout=SHORT, **ONCE))
+    order.activity_task()
+    order.give_up()
+    assert "allows a single attempt" in order.plan().obstacle
+
+
+def test_an_activity_that_the_workflow_had_cancelled_does_not_run_again(order):
+    order.run(order.step("charge"))
+    order.activity_task()
+    order.signal()
+    order.decide(command("request_cancel_activity_task", scheduled_event_id=5), order.step("mail"))
+    order.fail(order.activity_task())
+    order.give_up()
+    assert order.changes() == {"retried": "mail", "staysFailed": "charge"}
+    order.repair()
+    assert [one.activity_id for one in order.describe().pending_activities] == ["mail"]
+
+
+def start_child(order, **fields):
+    start = command("start_child_workflow_execution", workflow_id=f"{order.name}/child", workflow_type={"name": "Delivery"}, task_queue={"name": "nobody"}, **fields)
+    order.run(start)
+    order.history(having="child_workflow_execution_started")
+
+
+def fail_with_child(order):
+    order.fail(order.activity_task())
+    order.give_up()
+    order.history(having="workflow_execution_terminated", workflow_id=f"{order.name}/child")
+
+
+def test_work_that_was_open_behind_a_handled_failure_needs_consent(order):
+    start_child(order)
+    order.decide(order.step("check"), order.step("charge", task_queue={"name": "nobody"}))
+    order.fail(order.activity_task())
+    order.decide(order.step("mail"))
+    fail_with_child(order)
+    assert order.changes() == {"retried": "charge mail", "revived": "Delivery", "staysFailed": "check"}
+    assert [risk.split(" was still open")[0] for risk in order.plan().risks] == ["The child workflow Delivery", "The activity charge"]
+
+
+def test_a_child_that_was_asked_to_cancel_needs_consent(order):
+    start_child(order, parent_close_policy="PARENT_CLOSE_POLICY_REQUEST_CANCEL")
+    order.decide(order.step("mail"))
+    order.fail(order.activity_task())
+    order.give_up()
+    assert "was asked to cancel when its parent ended" in order.plan().obstacle
+
+
+def test_a_repair_that_stops_halfway_says_so_and_can_be_continued(order):
+    assert order.command("namespace create narrow")[0] == 0
+    order.namespace = "narrow"
+    start_child(order)
+    order.decide(order.step("mail"))
+    fail_with_child(order)
+    assert order.command("namespace update narrow --max-running 1")[0] == 0
+    code, text = order.command(f"workflow repair {order.name} -n narrow --yes --timeout 2")
+    assert code == 1 and "stopped halfway" in text, text
+    assert order.command("namespace update narrow --max-running 2")[0] == 0
+    assert order.command(f"workflow repair {order.name} -n narrow --yes")[0] == 0
+    assert order.call("CountWorkflowExecutions").count == 4
+
+
+def test_a_timer_that_is_due_needs_consent_and_outdates_the_preview(order):
+    order.run(order.step("ship"), *(command("start_timer", timer_id=name, start_to_fire_timeout=span) for name, span in {"soon": {"seconds": 3}, "late": LONG}.items()))
+    order.fail(order.activity_task())
+    order.give_up()
+    assert "timer_fired" not in order.kinds()
+    preview = order.plan(allows_repeats=True)
+    wait_for("the timer is due", lambda: time.sleep(0.1) or order.plan().obstacle)
+    assert order.changes() == {"retried": "ship", "due": "soon", "keepsDeadline": "late"}
+    with pytest.raises(grpc.RpcError, match="more than its preview said"):
+        order.repair(allows_repeats=True, confirmed=preview)
+    order.repair(allows_repeats=True, confirmed=order.plan(allows_repeats=True))
+
+
+def test_the_preview_of_an_ordinary_reset_has_timers_and_messages(order):
+    order.run(order.step("ship"), command("start_timer", timer_id="deadline", start_to_fire_timeout=LONG))
+    order.signal(signal_name="approve")
+    assert order.changes(event_id=4) == {"retried": "ship", "startsAgain": "deadline", "arrivesAgain": "approve"}
+    assert "Is lost:\n  received signal approve" in order.command(f"workflow reset {order.name} --event 4 --no-reapply signals --dry-run")[1]

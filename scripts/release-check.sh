@@ -104,6 +104,7 @@ jwt() {
 login() { scripts/deps.sh chromium nginx && RAFTORAL_SIGN_IN=1 pytest Tests/Python/{access/test_login,web_ui/test_page_sign_in}.py; }
 cutover() { RAFTORAL_EVERY_CALL=1 pytest Tests/Python/migration/test_import.py -k killed; }
 bounds() { RAFTORAL_BOUNDS=1 pytest Tests/Python/tenants/test_namespace_limits.py; }
+repairs() { RAFTORAL_REPAIRED_COUNT=1000 RAFTORAL_REPAIRED_SEED=$RANDOM pytest -s Tests/Python/workflow_features/test_generated_repairs.py; }
 tutorials() { RAFTORAL_LONG_TUTORIALS=1 pytest Tests/Python/manual/test_tutorials.py; }
 address() { make sanitize KIND=address; }
 thread() { make sanitize KIND=thread; }
@@ -121,7 +122,7 @@ exports() { make bench NAME=import; }
 soak() { make bench NAME=soak; }
 
 all=(dist packages cluster versions migration adapters examples tutorials simulate fuzz models kills churn cold equal temporal moving
-    everything promotion splits failover kubernetes ui seaweedfs jwt login cutover bounds address thread benchmarks copies tenants
+    everything promotion splits failover kubernetes ui seaweedfs jwt login cutover bounds repairs address thread benchmarks copies tenants
     exports soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")

@@ -111,8 +111,10 @@ extension WorkflowCommands {
             let failure = ClientFailure(plan.obstacle)
             guard isRepair else { return failure }
             if plan.needsRepeats, !repair.allowRepeats {
-                return failure.adding("To accept all of that, add --allow-repeats.")
-                    .adding("To retry a step and keep the later ones, or to accept only its risk, preview --step NAME.")
+                let advice = failure.adding("To accept all of that, add --allow-repeats.")
+                guard repair.step.isEmpty else { return advice }
+                return advice.adding(
+                    "If the later steps are other branches, and no compensations, preview --step NAME.")
             }
             return failure.adding(
                 "To choose a point yourself, give --event or --to. The events: \(target.command("history"))")

@@ -6,7 +6,7 @@ extension Execution { package var activities: ActivityPart { ActivityPart(run: s
 
 /// The activities of a run: attempts by workers, 4 timeouts, retries, heartbeats and cancellation. An attempt that is retried
 /// leaves nothing in the history. The event of the start is written with that of the end.
-/// - State: `activities`, `abandonedActivities`, `lingeringAttempts`, `activityMemory`, `failedActivities`, `failedActivitiesEventID`.
+/// - State: `activities`, `abandonedActivities`, `lingeringAttempts`, `activityMemory`, `failedActivities`, `failedActivitiesEventID`, `holdsRepairedActivities`.
 package struct ActivityPart: RunPart {
     package let run: Execution
 

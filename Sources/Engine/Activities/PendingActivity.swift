@@ -11,7 +11,7 @@ extension PendingActivity {
         case started
         /// An operator has paused the activity.
         case paused
-        /// An operator has paused the whole run.
+        /// An operator has paused the whole run, or a repair waits for its first workflow task.
         case held
     }
 

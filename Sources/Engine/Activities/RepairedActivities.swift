@@ -61,12 +61,29 @@ extension ActivityPart {
         for activity in unfinished { details[activity.scheduledEventID] = activity.heartbeatDetails }
         for index in next.activities.indices {
             next.activities[index].heartbeatDetails = details[next.activities[index].scheduledEventID] ?? []
+            next.activities[index].isHeld = repair.holdsActivities
         }
+        next.holdsRepairedActivities = repair.holdsActivities
         let retried = Set(repair.retriedEventIDs)
         next.failedActivities = run.state.failedActivities.filter {
             $0.scheduledEventID < pointID && !retried.contains($0.scheduledEventID)
         }
         next.failedActivitiesEventID = min(run.state.failedActivitiesEventID, pointID)
+    }
+
+    /// The code has replayed the history of a repair, and has neither ended nor cancelled the activities that are still open.
+    func didCompleteTask(_ change: borrowing Change) {
+        guard run.state.holdsRepairedActivities else { return }
+        run.state.holdsRepairedActivities = false
+        for activity in Array(open) where activity.isHeld && !activity.isStarted {
+            guard let index = open.index(ofEvent: activity.scheduledEventID) else { continue }
+            modify(index) { [now = change.now, isPaused = run.isPaused] in
+                $0.scheduledMilliseconds = now
+                $0.attemptMilliseconds = now
+                $0.isQueued = false
+                $0.isHeld = isPaused
+            }
+        }
     }
 
     /// Repeats the start or the end of an activity that was open at the point of a repair, so that it does not run again.

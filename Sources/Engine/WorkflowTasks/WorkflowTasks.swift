@@ -275,6 +275,7 @@ package struct WorkflowTaskPart: RunPart {
             run.updates.reject(unanswered: delivered, &change)
         }
         guard run.isRunning else { return .completed(next: nil, activities: []) }
+        run.activities.didCompleteTask(change)
         let hasNews = run.flushBufferedEvents(change)
         if hasNews || request.forceCreateNewWorkflowTask { schedule(&change) }
         if run.updates.areWaiting { schedule(&change, isSpeculative: true) }

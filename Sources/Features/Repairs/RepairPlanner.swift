@@ -150,24 +150,30 @@ struct RepairPlanner {
         let found = try examine(run, own)
         var (point, steps) = (found.point, found.steps)
         if !run.isRunning { try addChildren(of: run, steps, &point, own, to: &repair, level: level) }
-        repair.plan = RunDifference(run, steps, point, own, at: milliseconds, adding: repair.plan).plan
+        let difference = RunDifference(run, steps, point, own, at: milliseconds, adding: repair.plan)
+        repair.plan = difference.plan
         repair.plan.close()
         let cut = point.cut(steps)
         (repair.plan.summary, repair.plan.eventID, repair.plan.faultEventID) = (
             point.summary, cut.eventID, point.faultID
         )
+        if let obstacle = difference.obstacle { throw obstacle }
         check(found, &repair, isSelected: level == 0)
         if level == 0 {
             try requireNamedSteps(in: repair.plan, steps, point)
             try checkParent(of: run, &repair.plan)
         }
+        // In doubt, the code has to replay the new history before any activity runs.
+        let isInDoubt =
+            repair.plan.needsRepeats || !own.steps.isEmpty || point.isOfCode || point.reason == .nonDeterminism
         var reset = ExecutionCommand.Reset(request: request)
         (reset.request.workflowExecution, reset.request.workflowTaskFinishEventID) = (run.execution, cut.eventID)
         reset.repair = Repair(
             previousStartedEventID: run.workflowTask.previousStartedEventID,
             retriedEventIDs: point.retried.filter { $0 < cut.eventID }.ordered(), keptEventIDs: point.kept.ordered(),
             wasRunning: run.isRunning, wasCancelRequested: run.state.isCancelRequested, blankedEventIDs: cut.blankedIDs,
-            keptKeyCount: run.isSwiftWorkflow ? point.keptKeyCount(steps, own) : 0)
+            keptKeyCount: run.isSwiftWorkflow ? point.keptKeyCount(steps, own) : 0,
+            holdsActivities: isInDoubt && !run.isSwiftWorkflow)
         repair.resets.append(reset)
     }
 

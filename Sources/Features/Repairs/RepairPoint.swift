@@ -36,9 +36,13 @@ struct RepairPoint {
     var kept: Set<Int64> = []
     /// The step whose failure has failed the workflow, or else the last one that has failed.
     var failedStep: RunStep?
-    /// The last failure that the code has handled, or the request to cancel it. It may have given up what was open then.
+    /// The last event for which the code may have given up what was open: a failure that it has handled, a request to cancel it, or
+    /// the message or timer on which it has failed by itself.
     var handledID: Int64 = 0
     var warnings: [String] = []
+
+    /// The workflow has failed, and no failed step is to blame.
+    var isOfCode: Bool { reason == .failure && failedStep == nil }
 
     func drops(_ step: RunStep) -> Bool { step.eventID >= eventID && !kept.contains(step.eventID) }
 }
@@ -50,7 +54,8 @@ extension RepairPoint {
     static func find(in run: Execution, _ steps: RunSteps, _ options: RepairOptions) throws(RepairObstacle) -> Self {
         var point = try fault(of: run, steps, options)
         // The workflow has cancelled these only after the point.
-        for step in steps.open(at: point.eventID) where step.hasEnded && step.outcome != .completed {
+        for step in steps.open(at: point.eventID)
+        where step.outcome != .completed && (step.hasEnded || step.kind == .activity) {
             guard step.cancelRequestID != .max, step.cancelRequestID >= point.eventID else { continue }
             point.retried.insert(step.eventID)
         }
@@ -58,7 +63,8 @@ extension RepairPoint {
             $0.outcome == .failed && $0.endID < point.eventID && !point.retried.contains($0.eventID)
         }
         let cancelID = steps.timeline.cancelRequestID.flatMap { $0 < point.eventID ? $0 : nil }
-        point.handledID = handled.map(\.endID).reduce(cancelID ?? 0, max)
+        let promptID = point.isOfCode ? steps.timeline.tasks.last?.promptID : nil
+        point.handledID = handled.map(\.endID).reduce(max(cancelID ?? 0, promptID ?? 0), max)
         return point
     }
 
@@ -135,7 +141,9 @@ extension RepairPoint {
         var point = Self(
             reason: .failure, eventID: steps.point(before: endID), faultID: endID,
             summary: "Retry from where the workflow code failed.",
-            warnings: ["The workflow fails again unless its code has been fixed."])
+            warnings: [
+                "The workflow fails again unless its code has been fixed. The fix must not add or remove steps before this point."
+            ])
         if let step = steps.all.last(where: \.hasFailed) {
             point.warnings.append(
                 "The workflow continued after \(step.title) failed, so that step is not retried. To preview its retry, name it with --step."

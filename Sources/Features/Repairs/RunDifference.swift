@@ -7,6 +7,8 @@ struct RunDifference {
     private(set) var plan: RepairPlan
     /// The new run lacks a step that the code had begun, and that is not retried.
     private(set) var forgetsSteps = false
+    /// No consent makes this safe.
+    private(set) var obstacle: RepairObstacle?
     private let point: RepairPoint
     private let options: RepairOptions
 
@@ -25,10 +27,13 @@ struct RunDifference {
                 compare(dropped: step)
             } else {
                 compare(kept: step, isAfterFailure: step.begunID > firstFailureID, in: run)
+                checkID(of: step, in: run)
             }
+            if point.retried.contains(step.eventID) { checkDecisions(about: step, steps.timeline) }
         }
         for timer in steps.timeline.timers { compare(timer, at: milliseconds) }
         compareMessages(steps.timeline)
+        if !run.isSwiftWorkflow { checkOrderOfMessages(steps.timeline) }
         compareStart(of: run, steps)
     }
 
@@ -120,6 +125,27 @@ struct RunDifference {
         }
     }
 
+    /// What the code has decided after the failure, without beginning a step.
+    private mutating func checkDecisions(about step: RunStep, _ timeline: RunTimeline) {
+        if step.cancelRequestID != .max {
+            // The siblings of a failed step are cancelled as soon as the code sees the failure, and because of nothing else.
+            let task = timeline.tasks.last { $0.eventID < step.cancelRequestID }
+            guard point.failedStep == nil || task?.promptID != nil else { return }
+            add(risk: "The workflow had cancelled the \(step.title), and perhaps not because of a failure.", of: step)
+        } else if point.reason == .failure, timeline.hasWaited(after: step.endID) {
+            add(
+                risk:
+                    "The workflow waited after the \(step.title) failed, so its work may have been done in another way.",
+                of: step)
+        }
+    }
+
+    /// Go's SDK makes the ids of children from the run id, and knows which one to take after a reset.
+    private mutating func checkID(of step: RunStep, in run: Execution) {
+        guard step.key.includes(run.state.runID), !step.key.hasPrefix(run.state.runID + "_") else { return }
+        add(risk: "The id of \(step.title) contains the run id. If the code makes it so, the new run cannot replay it.")
+    }
+
     private mutating func checkHandledFailure(behind step: RunStep) {
         if let risk = point.riskOfReviving(step) { add(risk: risk, of: step) }
     }
@@ -163,11 +189,29 @@ struct RunDifference {
                 )
             } else if update.answeredID ?? 0 >= point.eventID {
                 plan.add(.answeredAgain, item)
+                guard update.hasSucceeded else { continue }
+                add(
+                    risk:
+                        "The update \(update.name.shortened(to: 100)) has its result. The new run may give another one."
+                )
             }
         }
         guard timeline.cancelRequestID ?? 0 >= point.eventID else { return }
         plan.add(.lost, RepeatedStep(kind: "request to cancel the workflow", count: 1))
         add(risk: "The workflow was asked to cancel. The new run would continue without that request.")
+    }
+
+    /// If one task has an update from the history and a later signal, Temporal's core runs their handlers in this order at first, and
+    /// in the opposite one in each replay. Their steps then get each other's results.
+    private mutating func checkOrderOfMessages(_ timeline: RunTimeline) {
+        guard !options.dropsSignals, !options.dropsUpdates,
+            let update = timeline.updates.first(where: { $0.acceptedID ?? $0.eventID >= point.eventID }),
+            timeline.signals.last?.eventID ?? 0 > update.eventID
+        else { return }
+        let text =
+            "The update \(update.name.shortened(to: 100)) and a later signal would arrive together, and SDKs replay them in the wrong order. "
+            + "Reset with --event and --no-reapply updates, and send the update again."
+        if point.reason == .choice { plan.add(warnings: [text]) } else { obstacle = RepairObstacle(text) }
     }
 
     private mutating func compareStart(of run: Execution, _ steps: RunSteps) {
@@ -184,10 +228,10 @@ struct RunDifference {
 }
 
 extension RepairPoint {
-    /// Nil unless the step was open when the code handled a failure, or was asked to cancel.
+    /// Nil unless the step was open at `handledID`.
     func riskOfReviving(_ step: RunStep) -> String? {
         guard step.begunID < handledID, step.endID > handledID else { return nil }
         return
-            "The \(step.title) was still open when the workflow handled a failure or a cancellation, so it may have been given up."
+            "The \(step.title) was still open when the workflow handled a failure, or ended on a message or a timer, so it may have been given up."
     }
 }

@@ -87,7 +87,7 @@ struct RunSteps {
     private mutating func readAttempts(of run: Execution) {
         for index in all.indices where all[index].kind == .activity && all[index].outcome != .completed {
             all[index].progress = run.activities.progress(ofFailed: all[index].eventID, endID: all[index].endID)
-            if !all[index].hasEnded { (all[index].isInDoubt, all[index].progress) = (true, .unknown) }
+            if !all[index].hasEnded { all[index].isInDoubt = true }
         }
         for activity in run.activities.unfinished {
             change(activity.scheduledEventID) {

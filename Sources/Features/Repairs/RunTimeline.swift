@@ -6,9 +6,12 @@ import RaftoralTemporalMessages
 struct RunTimeline {
     struct Task {
         /// Its `WorkflowTaskCompleted` event.
-        let eventID: Int64
+        var eventID: Int64
         /// The events that the code has seen for the first time.
         var newsIDs: [Int64]
+        /// The last of them that is a message or a timer, and no outcome of a step.
+        var promptID: Int64?
+        var seesOutcome = false
         /// The task has left commands that a replay must give again. An update that it both accepts and answers does not count,
         /// because the replay gets that update from the history.
         var hasCommands = false
@@ -27,6 +30,7 @@ struct RunTimeline {
         let eventID: Int64
         var acceptedID: Int64?
         var answeredID: Int64?
+        var hasSucceeded = false
     }
 
     /// What a Swift workflow has recorded, or has begun to wait for.
@@ -49,7 +53,7 @@ struct RunTimeline {
     private(set) var cancelRequestID: Int64?
     /// The non-determinism error, unless a workflow task has completed or the run was reset since.
     private(set) var replayError: String?
-    private var newsIDs: [Int64] = []
+    private var next = Task(eventID: 0, newsIDs: [])
     private var timerIndexes: [Int64: Int] = [:]
     private var updateIndexes: [String: Int] = [:]
 
@@ -70,6 +74,15 @@ struct RunTimeline {
         case .workflowExecutionCancelRequestedEventAttributes: cancelRequestID = id
         default: return
         }
+    }
+
+    /// The code has seen this failure, and has ended only after it has waited for a message or a timer.
+    func hasWaited(after failureID: Int64) -> Bool {
+        guard let last = tasks.last else {
+            let messageID = max(signals.last?.eventID ?? 0, updates.last?.eventID ?? 0)
+            return messageID > failureID && checkpoints.last?.eventID ?? 0 > failureID
+        }
+        return failureID < last.eventID && last.promptID != nil && !last.seesOutcome
     }
 
     /// The positions that the code of a Swift run had reached by this event.
@@ -95,8 +108,9 @@ struct RunTimeline {
         switch type {
         case .workflowTaskScheduled, .workflowTaskStarted: pendingTaskEventIDs.insert(id)
         case .workflowTaskCompleted:
-            tasks.append(Task(eventID: id, newsIDs: newsIDs))
-            newsIDs = []
+            next.eventID = id
+            tasks.append(next)
+            next = Task(eventID: 0, newsIDs: [])
             replayError = nil
         case .workflowTaskFailed:
             guard case .workflowTaskFailedEventAttributes(let task) = event else { return }
@@ -108,9 +122,14 @@ struct RunTimeline {
             .requestCancelExternalWorkflowExecutionInitiated, .nexusOperationScheduled, .nexusOperationCancelRequested,
             .upsertWorkflowSearchAttributes, .workflowPropertiesModified:
             noteCommand()
-        case .workflowExecutionStarted, .timerFired, .workflowExecutionSignaled, .workflowExecutionCancelRequested:
-            newsIDs.append(id)
-        default: if event.reportedStep != nil { newsIDs.append(id) }
+        case .workflowExecutionStarted: next.newsIDs.append(id)
+        case .timerFired, .workflowExecutionSignaled, .workflowExecutionCancelRequested:
+            next.newsIDs.append(id)
+            next.promptID = id
+        default:
+            guard event.reportedStep != nil else { return }
+            next.newsIDs.append(id)
+            next.seesOutcome = true
         }
     }
 
@@ -124,10 +143,15 @@ struct RunTimeline {
         case .workflowExecutionUpdateAcceptedEventAttributes(let accepted):
             let index = index(ofUpdate: accepted.protocolInstanceID, request: accepted.acceptedRequest, id)
             updates[index].acceptedID = id
-            if !tasks.isEmpty { tasks[tasks.count - 1].newsIDs.append(id) }
+            guard let last = tasks.indices.last else { return }
+            tasks[last].newsIDs.append(id)
+            tasks[last].promptID = id
         case .workflowExecutionUpdateCompletedEventAttributes(let end):
             if let index = updates.lastIndex(where: { $0.acceptedID == end.acceptedEventID }) {
                 updates[index].answeredID = id
+                if case .success? = (try? Temporal.Outcome(decoding: end.outcome))?.value {
+                    updates[index].hasSucceeded = true
+                }
             }
             if end.acceptedEventID < tasks.last?.eventID ?? 0 { noteCommand() }
         default: return

@@ -10517,7 +10517,7 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
   (ProtobufCMessageInit) raftoral__engine__reset_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptors[8] =
 {
   {
     "previous_started_event_id",
@@ -10603,9 +10603,22 @@ static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "holds_activities",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Repair, holds_activities),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__repair__field_indices_by_name[] = {
   5,   /* field[5] = blanked_event_ids */
+  7,   /* field[7] = holds_activities */
   2,   /* field[2] = kept_event_ids */
   6,   /* field[6] = kept_key_count */
   0,   /* field[0] = previous_started_event_id */
@@ -10616,7 +10629,7 @@ static const unsigned raftoral__engine__repair__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__engine__repair__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor =
 {
@@ -10626,7 +10639,7 @@ const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor =
   "Raftoral__Engine__Repair",
   "raftoral.engine",
   sizeof(Raftoral__Engine__Repair),
-  7,
+  8,
   raftoral__engine__repair__field_descriptors,
   raftoral__engine__repair__field_indices_by_name,
   1,  raftoral__engine__repair__number_ranges,
@@ -12282,7 +12295,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[68] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[69] =
 {
   {
     "run_id",
@@ -13100,6 +13113,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "holds_repaired_activities",
+    403,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, holds_repaired_activities),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -13130,6 +13155,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   62,   /* field[62] = group_id */
   57,   /* field[57] = has_corrected_chain */
   30,   /* field[30] = history_byte_count */
+  68,   /* field[68] = holds_repaired_activities */
   33,   /* field[33] = inherited_signal_count */
   25,   /* field[25] = last_completion_result */
   48,   /* field[48] = lent_index */
@@ -13188,7 +13214,7 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 220, 63 },
   { 310, 64 },
   { 400, 65 },
-  { 0, 68 }
+  { 0, 69 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -13198,7 +13224,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  68,
+  69,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
   15,  raftoral__engine__execution_state__number_ranges,

@@ -2991,8 +2991,10 @@ public struct Repair: ComparedByEncoding {
     public var blankedEventIDs: [Int64]
     /// Of a Swift run: the first positions, which keep their idempotency keys.
     public var keptKeyCount: UInt32
+    /// No attempt begins until the code has replayed the new history, and still wants it.
+    public var holdsActivities: Bool
 
-    public init(previousStartedEventID: Int64 = 0, retriedEventIDs: [Int64] = [], keptEventIDs: [Int64] = [], wasRunning: Bool = false, wasCancelRequested: Bool = false, blankedEventIDs: [Int64] = [], keptKeyCount: UInt32 = 0) {
+    public init(previousStartedEventID: Int64 = 0, retriedEventIDs: [Int64] = [], keptEventIDs: [Int64] = [], wasRunning: Bool = false, wasCancelRequested: Bool = false, blankedEventIDs: [Int64] = [], keptKeyCount: UInt32 = 0, holdsActivities: Bool = false) {
         self.previousStartedEventID = previousStartedEventID
         self.retriedEventIDs = retriedEventIDs
         self.keptEventIDs = keptEventIDs
@@ -3000,6 +3002,7 @@ public struct Repair: ComparedByEncoding {
         self.wasCancelRequested = wasCancelRequested
         self.blankedEventIDs = blankedEventIDs
         self.keptKeyCount = keptKeyCount
+        self.holdsActivities = holdsActivities
     }
 }
 
@@ -3024,11 +3027,13 @@ extension Repair: ProtobufMessage {
             wasRunning: raw.pointee.was_running != 0,
             wasCancelRequested: raw.pointee.was_cancel_requested != 0,
             blankedEventIDs: FieldReader.numbers(raw.pointee.n_blanked_event_ids, raw.pointee.blanked_event_ids),
-            keptKeyCount: raw.pointee.kept_key_count)
+            keptKeyCount: raw.pointee.kept_key_count,
+            holdsActivities: raw.pointee.holds_activities != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.holdsActivities { writer.varint(8, self.holdsActivities ? 1 : 0) }
         if self.keptKeyCount != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.keptKeyCount)) }
         if !self.blankedEventIDs.isEmpty { let mark = writer.count; for element in self.blankedEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(6, since: mark) }
         if self.wasCancelRequested { writer.varint(5, self.wasCancelRequested ? 1 : 0) }
@@ -4137,12 +4142,14 @@ public struct ExecutionState: ComparedByEncoding {
     public var failedActivitiesEventID: Int64
     /// Of its activities, by the ids of their events.
     public var origins: [Origin]
+    /// Until a workflow task has completed.
+    public var holdsRepairedActivities: Bool
     /// How often entries have changed the run.
     public var transitionCount: Int64
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -4208,6 +4215,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.failedActivities = failedActivities
         self.failedActivitiesEventID = failedActivitiesEventID
         self.origins = origins
+        self.holdsRepairedActivities = holdsRepairedActivities
         self.transitionCount = transitionCount
         self.buildPlace = buildPlace
     }
@@ -4312,12 +4320,14 @@ extension ExecutionState: ProtobufMessage {
             failedActivities: try FieldReader.list(raw.pointee.n_failed_activities, raw.pointee.failed_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.failed_activities") },
             failedActivitiesEventID: raw.pointee.failed_activities_event_id,
             origins: try FieldReader.list(raw.pointee.n_origins, raw.pointee.origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.origins") },
+            holdsRepairedActivities: raw.pointee.holds_repaired_activities != 0,
             transitionCount: raw.pointee.transition_count,
             buildPlace: raw.pointee.build_place)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.holdsRepairedActivities { writer.varint(403, self.holdsRepairedActivities ? 1 : 0) }
         for element in self.origins.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(402, since: mark) } }
         if self.failedActivitiesEventID != 0 { writer.varint(401, UInt64(truncatingIfNeeded: self.failedActivitiesEventID)) }
         for element in self.failedActivities.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(400, since: mark) } }

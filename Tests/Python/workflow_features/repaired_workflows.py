@@ -82,6 +82,32 @@ class Order:
     def wake(self):
         self.is_woken = True
 
+    @workflow.update
+    async def pay_now(self) -> str:
+        try:
+            await self.only()
+        except ActivityError:
+            return "declined"
+        finally:
+            self.is_woken = True
+        return "paid"
+
+    @workflow.update
+    def note(self) -> None:
+        pass
+
+    async def wallet(self):
+        await self.waiting()
+        raise ApplicationError("a bug")
+
+    async def patient(self):
+        try:
+            await self.only()
+        except ActivityError:
+            workflow.upsert_memo({"stage": "failed"})
+            await self.waiting()
+            raise
+
     async def only(self):
         await step("charge", charge)
 

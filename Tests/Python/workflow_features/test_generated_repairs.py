@@ -88,6 +88,8 @@ class Trial:
         await self.fail()
         outcome, options = await self.choose_options()
         plan = await self.plan(**options)
+        if options and "SDKs replay them in the wrong order" in plan.obstacle:
+            return "refused: an update and a later signal would arrive together"
         assert not plan.obstacle, plan
         old_count = len(self.ledger.attempts)
         await asyncio.to_thread(self.repairs.RepairRun, pb.RepairRunRequest(workflow_id=self.name, confirmed=plan, **options))

@@ -139,7 +139,11 @@ def test_a_named_step_is_retried_and_the_other_branch_is_kept(order):
     assert order.changes(steps=["a"]) == order.changes(steps=["5"]) == {"retried": "a", "keptAfterFailure": "b2"}
     assert "no failed or unfinished step 'b'" in order.plan(steps=["b"]).obstacle
     assert order.command(f"workflow repair {order.name} --step a --yes")[0] == 0
-    assert order.kinds().count("activity_task_completed") == 2 and order.activity_task().activity_id == "a"
+    assert order.kinds().count("activity_task_completed") == 2
+    replay = order.task()
+    assert not order.call("PollActivityTaskQueue", task_queue=order.queue, within=3).task_token
+    order.complete(replay)
+    assert order.activity_task().activity_id == "a"
 
 
 def test_naming_a_step_does_not_keep_what_only_its_failure_has_caused(order):
@@ -179,6 +183,39 @@ def test_an_activity_that_the_workflow_had_cancelled_does_not_run_again(order):
     assert order.changes() == {"retried": "mail", "staysFailed": "charge"}
     order.repair()
     assert [one.activity_id for one in order.describe().pending_activities] == ["mail"]
+
+
+@pytest.mark.parametrize("cancels", [True, False])
+def test_a_step_needs_consent_if_a_signal_has_ended_its_workflow(order, cancels):
+    order.run(order.step("pay"))
+    order.activity_task()
+    order.signal(signal_name="fraud")
+    order.decide(*[command("request_cancel_activity_task", scheduled_event_id=5)] * cancels, command("fail_workflow_execution", failure={"message": "fraud"}))
+    assert "may have been given up" in order.plan().obstacle and ("had cancelled" in order.plan().obstacle) == cancels
+
+
+def test_the_sibling_that_a_failure_has_cancelled_continues(order):
+    order.run(order.step("pay", task_queue={"name": "nobody"}), order.step("reserve"))
+    order.fail(order.activity_task())
+    order.decide(command("request_cancel_activity_task", scheduled_event_id=5), command("fail_workflow_execution", failure=DOWN))
+    assert order.changes() == {"retried": "pay reserve"} and not order.plan().warnings and not order.plan().obstacle
+
+
+def test_a_failure_that_was_handled_by_waiting_needs_consent(order):
+    order.run(order.step("pay"))
+    order.fail(order.activity_task())
+    order.decide()
+    order.signal(signal_name="paid by hand")
+    order.give_up("a bug")
+    assert "done in another way" in order.plan().obstacle and not order.plan(steps=["pay"]).obstacle
+
+
+def test_an_id_that_contains_the_run_id_needs_consent(order):
+    run = order.start().run_id
+    order.decide(order.step(f"pay-{run}"))
+    order.fail(order.activity_task())
+    order.give_up()
+    assert "contains the run id" in order.plan().obstacle
 
 
 def start_child(order, **fields):

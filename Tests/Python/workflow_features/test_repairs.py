@@ -145,6 +145,20 @@ def test_a_failed_compensation_counts_too(shop):
     assert "ran after the failure" in shop.plan("half").obstacle
 
 
+def test_an_update_that_has_its_result_gets_another_only_with_consent(shop):
+    assert shop.wait(shop.start("wallet", "wallet").execute_update("pay_now")) == "declined"
+    assert "pay_now has its result" in shop.plan("wallet").obstacle
+
+
+def test_an_update_and_a_later_signal_do_not_arrive_together(shop):
+    run = shop.start("patient", "patient")
+    Player(shop.node.channel, "patient").history(having="workflow_properties_modified")
+    shop.wait(run.execute_update("note"))
+    shop.wait(run.signal("wake"))
+    Player(shop.node.channel, "patient").history(having="workflow_execution_failed")
+    assert "in the wrong order" in shop.plan("patient", allows_repeats=True).obstacle
+
+
 def test_a_cancellation_is_not_lost(shop):
     shop.change_code("renamed", "cancelled")
     shop.wait(shop.client.get_workflow_handle("cancelled").cancel())

@@ -74,7 +74,8 @@ public struct NodeConfiguration: Sendable {
     /// The first one is the default. Give all nodes the same values.
     public var coldStorage: [String] = []
     /// Whether Temporal workers that set no number of polls use poller autoscaling. A worker asks one node when it starts.
-    public var enrollsWorkersInAutoscaling = true
+    /// Workers of some SDK versions stall if they are enrolled.
+    public var enrollsWorkersInAutoscaling = false
     /// Metrics that the program counts by itself; they appear beside those of the node.
     public var metrics = MetricsRegistry()
     /// Set for `raftoral dev`. Such a node takes no connection before `Node.beginDevelopment`.

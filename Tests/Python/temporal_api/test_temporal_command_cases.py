@@ -22,8 +22,7 @@ DIFFERENT = {
 
 def test_cases(processes):
     folder = reference_folder("temporal")
-    # The recorded server enrolled no worker in autoscaling, and workers report that setting.
-    node = processes.node("--bootstrap", "--no-poller-autoscaling").wait_until_running()
+    node = processes.node("--bootstrap").wait_until_running()
     patterns = [pattern for patterns in DIFFERENT.values() for pattern in patterns]
     names = [path.stem for path in (folder / "cli-reference").glob("*.txt")]
     names = [name for name in names if not any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns)]

@@ -35,7 +35,6 @@ EXCEPTIONS = {
         "Limits.workflow_task_completion_size_limit_error",
         "GetClusterInfoResponse.supported_clients/Nexus-go-sdk",
     ],
-    "is off by default in Temporal's server": ["Capabilities.poller_autoscaling_auto_enroll"],
     "is sent only now and then": ["*.poller_scaling_decision"],
     "describes the storage or the replication of Temporal's server": [
         "HistoryEvent.task_id", "WorkflowExecutionInfo.state_transition_count", "*failover_version*",

@@ -938,8 +938,8 @@ extension ExecutionCommand {
     @inlinable package static func endCount(type: String = "", countingIndex: LogIndex = 0) -> Self {
         .endCount(.init(type: type, countingIndex: countingIndex))
     }
-    @inlinable package static func startBatch(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0, selection: BatchSelection? = nil, variant: BatchVariant? = nil, part: BatchPart? = nil, openMilliseconds: [Int64] = []) -> Self {
-        .startBatch(.init(request: request, totalCount: totalCount, position: position, fingerprint: fingerprint, selection: selection, variant: variant, part: part, openMilliseconds: openMilliseconds))
+    @inlinable package static func startBatch(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0, selection: BatchSelection? = nil, variant: BatchVariant? = nil, part: BatchPart? = nil, openMilliseconds: [Int64] = [], confirmed: [ConfirmedRuns] = []) -> Self {
+        .startBatch(.init(request: request, totalCount: totalCount, position: position, fingerprint: fingerprint, selection: selection, variant: variant, part: part, openMilliseconds: openMilliseconds, confirmed: confirmed))
     }
     @inlinable package static func batchStep(job: LogIndex = 0, doneCount: Int64 = 0, commands: [[UInt8]] = [], position: ListPosition? = nil, problem: String = "", firstRunID: String = "", mayWait: Bool = false, newestRunID: String = "", isPart: Bool = false, previousHash: UInt64 = 0, hash: UInt64 = 0) -> Self {
         .batchStep(.init(job: job, doneCount: doneCount, commands: commands, position: position, problem: problem, firstRunID: firstRunID, mayWait: mayWait, newestRunID: newestRunID, isPart: isPart, previousHash: previousHash, hash: hash))

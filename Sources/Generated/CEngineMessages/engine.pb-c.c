@@ -1555,6 +1555,51 @@ void   raftoral__engine__batch_selection__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__batch_selection__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__confirmed_runs__init
+                     (Raftoral__Engine__ConfirmedRuns         *message)
+{
+  static const Raftoral__Engine__ConfirmedRuns init_value = RAFTORAL__ENGINE__CONFIRMED_RUNS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__confirmed_runs__get_packed_size
+                     (const Raftoral__Engine__ConfirmedRuns *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__confirmed_runs__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__confirmed_runs__pack
+                     (const Raftoral__Engine__ConfirmedRuns *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__confirmed_runs__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__confirmed_runs__pack_to_buffer
+                     (const Raftoral__Engine__ConfirmedRuns *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__confirmed_runs__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ConfirmedRuns *
+       raftoral__engine__confirmed_runs__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ConfirmedRuns *)
+     protobuf_c_message_unpack (&raftoral__engine__confirmed_runs__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__confirmed_runs__free_unpacked
+                     (Raftoral__Engine__ConfirmedRuns *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__confirmed_runs__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__start_batch__init
                      (Raftoral__Engine__StartBatch         *message)
 {
@@ -8614,7 +8659,7 @@ const ProtobufCMessageDescriptor raftoral__engine__change_run_options__descripto
   (ProtobufCMessageInit) raftoral__engine__change_run_options__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descriptors[18] =
+static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descriptors[19] =
 {
   {
     "number",
@@ -8832,10 +8877,23 @@ static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "confirmed",
+    440,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__BatchJob, n_confirmed),
+    offsetof(Raftoral__Engine__BatchJob, confirmed),
+    &raftoral__engine__confirmed_runs__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__batch_job__field_indices_by_name[] = {
   6,   /* field[6] = closed_milliseconds */
   8,   /* field[8] = completed_count */
+  18,   /* field[18] = confirmed */
   9,   /* field[9] = failed_count */
   3,   /* field[3] = fingerprint */
   14,   /* field[14] = last_step_hash */
@@ -8853,7 +8911,7 @@ static const unsigned raftoral__engine__batch_job__field_indices_by_name[] = {
   16,   /* field[16] = variant */
   13,   /* field[13] = wait */
 };
-static const ProtobufCIntRange raftoral__engine__batch_job__number_ranges[6 + 1] =
+static const ProtobufCIntRange raftoral__engine__batch_job__number_ranges[7 + 1] =
 {
   { 1, 0 },
   { 140, 12 },
@@ -8861,7 +8919,8 @@ static const ProtobufCIntRange raftoral__engine__batch_job__number_ranges[6 + 1]
   { 170, 15 },
   { 180, 16 },
   { 340, 17 },
-  { 0, 18 }
+  { 440, 18 },
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor =
 {
@@ -8871,10 +8930,10 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor =
   "Raftoral__Engine__BatchJob",
   "raftoral.engine",
   sizeof(Raftoral__Engine__BatchJob),
-  18,
+  19,
   raftoral__engine__batch_job__field_descriptors,
   raftoral__engine__batch_job__field_indices_by_name,
-  6,  raftoral__engine__batch_job__number_ranges,
+  7,  raftoral__engine__batch_job__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__batch_job__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -9212,7 +9271,84 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_selection__descriptor =
   (ProtobufCMessageInit) raftoral__engine__batch_selection__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__start_batch__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__engine__confirmed_runs__field_descriptors[4] =
+{
+  {
+    "hash_range",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ConfirmedRuns, hash_range),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "total_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ConfirmedRuns, total_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "position",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ConfirmedRuns, position),
+    &raftoral__engine__list_position__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "selection",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ConfirmedRuns, selection),
+    &raftoral__engine__batch_selection__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__confirmed_runs__field_indices_by_name[] = {
+  0,   /* field[0] = hash_range */
+  2,   /* field[2] = position */
+  3,   /* field[3] = selection */
+  1,   /* field[1] = total_count */
+};
+static const ProtobufCIntRange raftoral__engine__confirmed_runs__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__confirmed_runs__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ConfirmedRuns",
+  "ConfirmedRuns",
+  "Raftoral__Engine__ConfirmedRuns",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ConfirmedRuns),
+  4,
+  raftoral__engine__confirmed_runs__field_descriptors,
+  raftoral__engine__confirmed_runs__field_indices_by_name,
+  1,  raftoral__engine__confirmed_runs__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__confirmed_runs__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__start_batch__field_descriptors[9] =
 {
   {
     "request",
@@ -9310,8 +9446,21 @@ static const ProtobufCFieldDescriptor raftoral__engine__start_batch__field_descr
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "confirmed",
+    440,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__StartBatch, n_confirmed),
+    offsetof(Raftoral__Engine__StartBatch, confirmed),
+    &raftoral__engine__confirmed_runs__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__start_batch__field_indices_by_name[] = {
+  8,   /* field[8] = confirmed */
   3,   /* field[3] = fingerprint */
   7,   /* field[7] = open_milliseconds */
   6,   /* field[6] = part */
@@ -9321,13 +9470,14 @@ static const unsigned raftoral__engine__start_batch__field_indices_by_name[] = {
   1,   /* field[1] = total_count */
   5,   /* field[5] = variant */
 };
-static const ProtobufCIntRange raftoral__engine__start_batch__number_ranges[4 + 1] =
+static const ProtobufCIntRange raftoral__engine__start_batch__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 140, 4 },
   { 180, 5 },
   { 340, 6 },
-  { 0, 8 }
+  { 440, 8 },
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor =
 {
@@ -9337,10 +9487,10 @@ const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor =
   "Raftoral__Engine__StartBatch",
   "raftoral.engine",
   sizeof(Raftoral__Engine__StartBatch),
-  8,
+  9,
   raftoral__engine__start_batch__field_descriptors,
   raftoral__engine__start_batch__field_indices_by_name,
-  4,  raftoral__engine__start_batch__number_ranges,
+  5,  raftoral__engine__start_batch__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__start_batch__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

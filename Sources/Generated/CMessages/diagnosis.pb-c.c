@@ -277,6 +277,51 @@ void   raftoral__failure_group__free_unpacked
   assert(message->base.descriptor == &raftoral__failure_group__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__failure_message__init
+                     (Raftoral__FailureMessage         *message)
+{
+  static const Raftoral__FailureMessage init_value = RAFTORAL__FAILURE_MESSAGE__INIT;
+  *message = init_value;
+}
+size_t raftoral__failure_message__get_packed_size
+                     (const Raftoral__FailureMessage *message)
+{
+  assert(message->base.descriptor == &raftoral__failure_message__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__failure_message__pack
+                     (const Raftoral__FailureMessage *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__failure_message__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__failure_message__pack_to_buffer
+                     (const Raftoral__FailureMessage *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__failure_message__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__FailureMessage *
+       raftoral__failure_message__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__FailureMessage *)
+     protobuf_c_message_unpack (&raftoral__failure_message__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__failure_message__free_unpacked
+                     (Raftoral__FailureMessage *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__failure_message__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__run_failure__init
                      (Raftoral__RunFailure         *message)
 {
@@ -500,6 +545,96 @@ void   raftoral__search_workflows_response__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &raftoral__search_workflows_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__check_filter_request__init
+                     (Raftoral__CheckFilterRequest         *message)
+{
+  static const Raftoral__CheckFilterRequest init_value = RAFTORAL__CHECK_FILTER_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__check_filter_request__get_packed_size
+                     (const Raftoral__CheckFilterRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__check_filter_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__check_filter_request__pack
+                     (const Raftoral__CheckFilterRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__check_filter_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__check_filter_request__pack_to_buffer
+                     (const Raftoral__CheckFilterRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__check_filter_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__CheckFilterRequest *
+       raftoral__check_filter_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__CheckFilterRequest *)
+     protobuf_c_message_unpack (&raftoral__check_filter_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__check_filter_request__free_unpacked
+                     (Raftoral__CheckFilterRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__check_filter_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__check_filter_response__init
+                     (Raftoral__CheckFilterResponse         *message)
+{
+  static const Raftoral__CheckFilterResponse init_value = RAFTORAL__CHECK_FILTER_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__check_filter_response__get_packed_size
+                     (const Raftoral__CheckFilterResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__check_filter_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__check_filter_response__pack
+                     (const Raftoral__CheckFilterResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__check_filter_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__check_filter_response__pack_to_buffer
+                     (const Raftoral__CheckFilterResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__check_filter_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__CheckFilterResponse *
+       raftoral__check_filter_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__CheckFilterResponse *)
+     protobuf_c_message_unpack (&raftoral__check_filter_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__check_filter_response__free_unpacked
+                     (Raftoral__CheckFilterResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__check_filter_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__plan_repair_request__init
@@ -1042,6 +1177,96 @@ void   raftoral__start_batch_pause_response__free_unpacked
   assert(message->base.descriptor == &raftoral__start_batch_pause_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__select_batch_runs_request__init
+                     (Raftoral__SelectBatchRunsRequest         *message)
+{
+  static const Raftoral__SelectBatchRunsRequest init_value = RAFTORAL__SELECT_BATCH_RUNS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__select_batch_runs_request__get_packed_size
+                     (const Raftoral__SelectBatchRunsRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__select_batch_runs_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__select_batch_runs_request__pack
+                     (const Raftoral__SelectBatchRunsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__select_batch_runs_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__select_batch_runs_request__pack_to_buffer
+                     (const Raftoral__SelectBatchRunsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__select_batch_runs_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SelectBatchRunsRequest *
+       raftoral__select_batch_runs_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SelectBatchRunsRequest *)
+     protobuf_c_message_unpack (&raftoral__select_batch_runs_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__select_batch_runs_request__free_unpacked
+                     (Raftoral__SelectBatchRunsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__select_batch_runs_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__select_batch_runs_response__init
+                     (Raftoral__SelectBatchRunsResponse         *message)
+{
+  static const Raftoral__SelectBatchRunsResponse init_value = RAFTORAL__SELECT_BATCH_RUNS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__select_batch_runs_response__get_packed_size
+                     (const Raftoral__SelectBatchRunsResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__select_batch_runs_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__select_batch_runs_response__pack
+                     (const Raftoral__SelectBatchRunsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__select_batch_runs_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__select_batch_runs_response__pack_to_buffer
+                     (const Raftoral__SelectBatchRunsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__select_batch_runs_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SelectBatchRunsResponse *
+       raftoral__select_batch_runs_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SelectBatchRunsResponse *)
+     protobuf_c_message_unpack (&raftoral__select_batch_runs_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__select_batch_runs_response__free_unpacked
+                     (Raftoral__SelectBatchRunsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__select_batch_runs_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__namespace_usage__init
                      (Raftoral__NamespaceUsage         *message)
 {
@@ -1265,6 +1490,51 @@ void   raftoral__cluster_report__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &raftoral__cluster_report__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__group_report__init
+                     (Raftoral__GroupReport         *message)
+{
+  static const Raftoral__GroupReport init_value = RAFTORAL__GROUP_REPORT__INIT;
+  *message = init_value;
+}
+size_t raftoral__group_report__get_packed_size
+                     (const Raftoral__GroupReport *message)
+{
+  assert(message->base.descriptor == &raftoral__group_report__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__group_report__pack
+                     (const Raftoral__GroupReport *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__group_report__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__group_report__pack_to_buffer
+                     (const Raftoral__GroupReport *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__group_report__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__GroupReport *
+       raftoral__group_report__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__GroupReport *)
+     protobuf_c_message_unpack (&raftoral__group_report__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__group_report__free_unpacked
+                     (Raftoral__GroupReport *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__group_report__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__node_report__init
@@ -2837,7 +3107,7 @@ const ProtobufCMessageDescriptor raftoral__namespace_summary__descriptor =
   (ProtobufCMessageInit) raftoral__namespace_summary__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__failure_group__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__failure_group__field_descriptors[9] =
 {
   {
     "namespace",
@@ -2935,21 +3205,35 @@ static const ProtobufCFieldDescriptor raftoral__failure_group__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "messages",
+    440,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__FailureGroup, n_messages),
+    offsetof(Raftoral__FailureGroup, messages),
+    &raftoral__failure_message__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__failure_group__field_indices_by_name[] = {
   2,   /* field[2] = count */
   4,   /* field[4] = first_milliseconds */
   7,   /* field[7] = is_estimate */
   5,   /* field[5] = last_milliseconds */
+  8,   /* field[8] = messages */
   0,   /* field[0] = namespace */
   6,   /* field[6] = newest */
   3,   /* field[3] = query */
   1,   /* field[1] = workflow_type */
 };
-static const ProtobufCIntRange raftoral__failure_group__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__failure_group__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 440, 8 },
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__failure_group__descriptor =
 {
@@ -2959,11 +3243,75 @@ const ProtobufCMessageDescriptor raftoral__failure_group__descriptor =
   "Raftoral__FailureGroup",
   "raftoral",
   sizeof(Raftoral__FailureGroup),
-  8,
+  9,
   raftoral__failure_group__field_descriptors,
   raftoral__failure_group__field_indices_by_name,
-  1,  raftoral__failure_group__number_ranges,
+  2,  raftoral__failure_group__number_ranges,
   (ProtobufCMessageInit) raftoral__failure_group__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__failure_message__field_descriptors[3] =
+{
+  {
+    "text",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FailureMessage, text),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FailureMessage, count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FailureMessage, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__failure_message__field_indices_by_name[] = {
+  1,   /* field[1] = count */
+  2,   /* field[2] = query */
+  0,   /* field[0] = text */
+};
+static const ProtobufCIntRange raftoral__failure_message__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__failure_message__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.FailureMessage",
+  "FailureMessage",
+  "Raftoral__FailureMessage",
+  "raftoral",
+  sizeof(Raftoral__FailureMessage),
+  3,
+  raftoral__failure_message__field_descriptors,
+  raftoral__failure_message__field_indices_by_name,
+  1,  raftoral__failure_message__number_ranges,
+  (ProtobufCMessageInit) raftoral__failure_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__run_failure__field_descriptors[8] =
@@ -3310,6 +3658,108 @@ const ProtobufCMessageDescriptor raftoral__search_workflows_response__descriptor
   raftoral__search_workflows_response__field_indices_by_name,
   1,  raftoral__search_workflows_response__number_ranges,
   (ProtobufCMessageInit) raftoral__search_workflows_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__check_filter_request__field_descriptors[3] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CheckFilterRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CheckFilterRequest, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "kind",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CheckFilterRequest, kind),
+    &raftoral__listed_kind__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__check_filter_request__field_indices_by_name[] = {
+  2,   /* field[2] = kind */
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = query */
+};
+static const ProtobufCIntRange raftoral__check_filter_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__check_filter_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.CheckFilterRequest",
+  "CheckFilterRequest",
+  "Raftoral__CheckFilterRequest",
+  "raftoral",
+  sizeof(Raftoral__CheckFilterRequest),
+  3,
+  raftoral__check_filter_request__field_descriptors,
+  raftoral__check_filter_request__field_indices_by_name,
+  1,  raftoral__check_filter_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__check_filter_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__check_filter_response__field_descriptors[1] =
+{
+  {
+    "unknown_names",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__CheckFilterResponse, n_unknown_names),
+    offsetof(Raftoral__CheckFilterResponse, unknown_names),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__check_filter_response__field_indices_by_name[] = {
+  0,   /* field[0] = unknown_names */
+};
+static const ProtobufCIntRange raftoral__check_filter_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__check_filter_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.CheckFilterResponse",
+  "CheckFilterResponse",
+  "Raftoral__CheckFilterResponse",
+  "raftoral",
+  sizeof(Raftoral__CheckFilterResponse),
+  1,
+  raftoral__check_filter_response__field_descriptors,
+  raftoral__check_filter_response__field_indices_by_name,
+  1,  raftoral__check_filter_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__check_filter_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__plan_repair_request__field_descriptors[9] =
@@ -4469,6 +4919,147 @@ const ProtobufCMessageDescriptor raftoral__start_batch_pause_response__descripto
   (ProtobufCMessageInit) raftoral__start_batch_pause_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__select_batch_runs_request__field_descriptors[4] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SelectBatchRunsRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SelectBatchRunsRequest, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reach",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SelectBatchRunsRequest, reach),
+    &raftoral__batch_reach__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_of_activities",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SelectBatchRunsRequest, is_of_activities),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__select_batch_runs_request__field_indices_by_name[] = {
+  3,   /* field[3] = is_of_activities */
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = query */
+  2,   /* field[2] = reach */
+};
+static const ProtobufCIntRange raftoral__select_batch_runs_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__select_batch_runs_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SelectBatchRunsRequest",
+  "SelectBatchRunsRequest",
+  "Raftoral__SelectBatchRunsRequest",
+  "raftoral",
+  sizeof(Raftoral__SelectBatchRunsRequest),
+  4,
+  raftoral__select_batch_runs_request__field_descriptors,
+  raftoral__select_batch_runs_request__field_indices_by_name,
+  1,  raftoral__select_batch_runs_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__select_batch_runs_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__select_batch_runs_response__field_descriptors[3] =
+{
+  {
+    "count",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SelectBatchRunsResponse, count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "selection",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SelectBatchRunsResponse, selection),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "digest",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SelectBatchRunsResponse, digest),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__select_batch_runs_response__field_indices_by_name[] = {
+  0,   /* field[0] = count */
+  2,   /* field[2] = digest */
+  1,   /* field[1] = selection */
+};
+static const ProtobufCIntRange raftoral__select_batch_runs_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__select_batch_runs_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SelectBatchRunsResponse",
+  "SelectBatchRunsResponse",
+  "Raftoral__SelectBatchRunsResponse",
+  "raftoral",
+  sizeof(Raftoral__SelectBatchRunsResponse),
+  3,
+  raftoral__select_batch_runs_response__field_descriptors,
+  raftoral__select_batch_runs_response__field_indices_by_name,
+  1,  raftoral__select_batch_runs_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__select_batch_runs_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__namespace_usage__field_descriptors[5] =
 {
   {
@@ -5054,7 +5645,7 @@ const ProtobufCMessageDescriptor raftoral__type_report__descriptor =
   (ProtobufCMessageInit) raftoral__type_report__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__cluster_report__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__cluster_report__field_descriptors[10] =
 {
   {
     "health",
@@ -5164,6 +5755,18 @@ static const ProtobufCFieldDescriptor raftoral__cluster_report__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "groups",
+    440,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__ClusterReport, n_groups),
+    offsetof(Raftoral__ClusterReport, groups),
+    &raftoral__group_report__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__cluster_report__field_indices_by_name[] = {
   6,   /* field[6] = answering_node_id */
@@ -5171,15 +5774,17 @@ static const unsigned raftoral__cluster_report__field_indices_by_name[] = {
   7,   /* field[7] = backup_milliseconds */
   5,   /* field[5] = cluster_id */
   4,   /* field[4] = events */
+  9,   /* field[9] = groups */
   0,   /* field[0] = health */
   3,   /* field[3] = nodes */
   2,   /* field[2] = notes */
   1,   /* field[1] = verdict */
 };
-static const ProtobufCIntRange raftoral__cluster_report__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__cluster_report__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 440, 9 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__cluster_report__descriptor =
 {
@@ -5189,11 +5794,75 @@ const ProtobufCMessageDescriptor raftoral__cluster_report__descriptor =
   "Raftoral__ClusterReport",
   "raftoral",
   sizeof(Raftoral__ClusterReport),
-  9,
+  10,
   raftoral__cluster_report__field_descriptors,
   raftoral__cluster_report__field_indices_by_name,
-  1,  raftoral__cluster_report__number_ranges,
+  2,  raftoral__cluster_report__number_ranges,
   (ProtobufCMessageInit) raftoral__cluster_report__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__group_report__field_descriptors[3] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GroupReport, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "node_ids",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__GroupReport, n_node_ids),
+    offsetof(Raftoral__GroupReport, node_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespaces",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__GroupReport, n_namespaces),
+    offsetof(Raftoral__GroupReport, namespaces),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__group_report__field_indices_by_name[] = {
+  0,   /* field[0] = group_id */
+  2,   /* field[2] = namespaces */
+  1,   /* field[1] = node_ids */
+};
+static const ProtobufCIntRange raftoral__group_report__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__group_report__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.GroupReport",
+  "GroupReport",
+  "Raftoral__GroupReport",
+  "raftoral",
+  sizeof(Raftoral__GroupReport),
+  3,
+  raftoral__group_report__field_descriptors,
+  raftoral__group_report__field_indices_by_name,
+  1,  raftoral__group_report__number_ranges,
+  (ProtobufCMessageInit) raftoral__group_report__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__node_report__field_descriptors[12] =
@@ -6978,7 +7647,67 @@ const ProtobufCEnumDescriptor raftoral__health__descriptor =
   raftoral__health__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__diagnosis_service__method_descriptors[9] =
+static const ProtobufCEnumValue raftoral__listed_kind__enum_values_by_number[3] =
+{
+  { "LISTED_KIND_WORKFLOWS", "RAFTORAL__LISTED_KIND__LISTED_KIND_WORKFLOWS", 0 },
+  { "LISTED_KIND_ACTIVITIES", "RAFTORAL__LISTED_KIND__LISTED_KIND_ACTIVITIES", 1 },
+  { "LISTED_KIND_OPERATIONS", "RAFTORAL__LISTED_KIND__LISTED_KIND_OPERATIONS", 2 },
+};
+static const ProtobufCIntRange raftoral__listed_kind__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex raftoral__listed_kind__enum_values_by_name[3] =
+{
+  { "LISTED_KIND_ACTIVITIES", 1 },
+  { "LISTED_KIND_OPERATIONS", 2 },
+  { "LISTED_KIND_WORKFLOWS", 0 },
+};
+const ProtobufCEnumDescriptor raftoral__listed_kind__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.ListedKind",
+  "ListedKind",
+  "Raftoral__ListedKind",
+  "raftoral",
+  3,
+  raftoral__listed_kind__enum_values_by_number,
+  3,
+  raftoral__listed_kind__enum_values_by_name,
+  1,
+  raftoral__listed_kind__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue raftoral__batch_reach__enum_values_by_number[3] =
+{
+  { "BATCH_REACH_RUNNING", "RAFTORAL__BATCH_REACH__BATCH_REACH_RUNNING", 0 },
+  { "BATCH_REACH_NEWEST", "RAFTORAL__BATCH_REACH__BATCH_REACH_NEWEST", 1 },
+  { "BATCH_REACH_ALL", "RAFTORAL__BATCH_REACH__BATCH_REACH_ALL", 2 },
+};
+static const ProtobufCIntRange raftoral__batch_reach__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex raftoral__batch_reach__enum_values_by_name[3] =
+{
+  { "BATCH_REACH_ALL", 2 },
+  { "BATCH_REACH_NEWEST", 1 },
+  { "BATCH_REACH_RUNNING", 0 },
+};
+const ProtobufCEnumDescriptor raftoral__batch_reach__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.BatchReach",
+  "BatchReach",
+  "Raftoral__BatchReach",
+  "raftoral",
+  3,
+  raftoral__batch_reach__enum_values_by_number,
+  3,
+  raftoral__batch_reach__enum_values_by_name,
+  1,
+  raftoral__batch_reach__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCMethodDescriptor raftoral__diagnosis_service__method_descriptors[10] =
 {
   { "GetOverview", &raftoral__get_overview_request__descriptor, &raftoral__get_overview_response__descriptor },
   { "GetWaits", &raftoral__get_waits_request__descriptor, &raftoral__get_waits_response__descriptor },
@@ -6986,16 +7715,18 @@ static const ProtobufCMethodDescriptor raftoral__diagnosis_service__method_descr
   { "ResendCallbacks", &raftoral__resend_callbacks_request__descriptor, &raftoral__resend_callbacks_response__descriptor },
   { "GetFailures", &raftoral__get_failures_request__descriptor, &raftoral__get_failures_response__descriptor },
   { "SearchWorkflows", &raftoral__search_workflows_request__descriptor, &raftoral__search_workflows_response__descriptor },
+  { "CheckFilter", &raftoral__check_filter_request__descriptor, &raftoral__check_filter_response__descriptor },
   { "GetPollers", &raftoral__get_pollers_request__descriptor, &raftoral__get_pollers_response__descriptor },
   { "GetNodeReport", &raftoral__get_node_report_request__descriptor, &raftoral__get_node_report_response__descriptor },
   { "GetGroupOverview", &raftoral__get_group_overview_request__descriptor, &raftoral__get_overview_response__descriptor },
 };
 const unsigned raftoral__diagnosis_service__method_indices_by_name[] = {
+  6,        /* CheckFilter */
   4,        /* GetFailures */
-  8,        /* GetGroupOverview */
-  7,        /* GetNodeReport */
+  9,        /* GetGroupOverview */
+  8,        /* GetNodeReport */
   0,        /* GetOverview */
-  6,        /* GetPollers */
+  7,        /* GetPollers */
   1,        /* GetWaits */
   2,        /* ListQueues */
   3,        /* ResendCallbacks */
@@ -7008,7 +7739,7 @@ const ProtobufCServiceDescriptor raftoral__diagnosis_service__descriptor =
   "DiagnosisService",
   "Raftoral__DiagnosisService",
   "raftoral",
-  9,
+  10,
   raftoral__diagnosis_service__method_descriptors,
   raftoral__diagnosis_service__method_indices_by_name
 };
@@ -7060,13 +7791,21 @@ void raftoral__diagnosis_service__search_workflows(ProtobufCService *service,
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
   service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__diagnosis_service__check_filter(ProtobufCService *service,
+                                               const Raftoral__CheckFilterRequest *input,
+                                               Raftoral__CheckFilterResponse_Closure closure,
+                                               void *closure_data)
+{
+  assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
+  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__diagnosis_service__get_pollers(ProtobufCService *service,
                                               const Raftoral__GetPollersRequest *input,
                                               Raftoral__GetPollersResponse_Closure closure,
                                               void *closure_data)
 {
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
-  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__diagnosis_service__get_node_report(ProtobufCService *service,
                                                   const Raftoral__GetNodeReportRequest *input,
@@ -7074,7 +7813,7 @@ void raftoral__diagnosis_service__get_node_report(ProtobufCService *service,
                                                   void *closure_data)
 {
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
-  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__diagnosis_service__get_group_overview(ProtobufCService *service,
                                                      const Raftoral__GetGroupOverviewRequest *input,
@@ -7082,7 +7821,7 @@ void raftoral__diagnosis_service__get_group_overview(ProtobufCService *service,
                                                      void *closure_data)
 {
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
-  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__diagnosis_service__init (Raftoral__DiagnosisService_Service *service,
                                         Raftoral__DiagnosisService_ServiceDestroy destroy)
@@ -7091,18 +7830,20 @@ void raftoral__diagnosis_service__init (Raftoral__DiagnosisService_Service *serv
                                      &raftoral__diagnosis_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor raftoral__repair_service__method_descriptors[5] =
+static const ProtobufCMethodDescriptor raftoral__repair_service__method_descriptors[6] =
 {
   { "PlanRepair", &raftoral__plan_repair_request__descriptor, &raftoral__repair_plan__descriptor },
   { "RepairRun", &raftoral__repair_run_request__descriptor, &raftoral__repair_run_response__descriptor },
   { "PlanBatchRepair", &raftoral__plan_batch_repair_request__descriptor, &raftoral__plan_batch_repair_response__descriptor },
   { "StartBatchRepair", &raftoral__start_batch_repair_request__descriptor, &raftoral__start_batch_repair_response__descriptor },
   { "StartBatchPause", &raftoral__start_batch_pause_request__descriptor, &raftoral__start_batch_pause_response__descriptor },
+  { "SelectBatchRuns", &raftoral__select_batch_runs_request__descriptor, &raftoral__select_batch_runs_response__descriptor },
 };
 const unsigned raftoral__repair_service__method_indices_by_name[] = {
   2,        /* PlanBatchRepair */
   0,        /* PlanRepair */
   1,        /* RepairRun */
+  5,        /* SelectBatchRuns */
   4,        /* StartBatchPause */
   3         /* StartBatchRepair */
 };
@@ -7113,7 +7854,7 @@ const ProtobufCServiceDescriptor raftoral__repair_service__descriptor =
   "RepairService",
   "Raftoral__RepairService",
   "raftoral",
-  5,
+  6,
   raftoral__repair_service__method_descriptors,
   raftoral__repair_service__method_indices_by_name
 };
@@ -7156,6 +7897,14 @@ void raftoral__repair_service__start_batch_pause(ProtobufCService *service,
 {
   assert(service->descriptor == &raftoral__repair_service__descriptor);
   service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__repair_service__select_batch_runs(ProtobufCService *service,
+                                                 const Raftoral__SelectBatchRunsRequest *input,
+                                                 Raftoral__SelectBatchRunsResponse_Closure closure,
+                                                 void *closure_data)
+{
+  assert(service->descriptor == &raftoral__repair_service__descriptor);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__repair_service__init (Raftoral__RepairService_Service *service,
                                      Raftoral__RepairService_ServiceDestroy destroy)

@@ -328,7 +328,7 @@ static const raftoral_message_type activity_ActivityOptions = {"temporal.api.act
 
 static const raftoral_field_rule batch_BatchOperationCancelActivities_fields[3] = {
     [1] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [2] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 2097152},
 };
 static const raftoral_message_type batch_BatchOperationCancelActivities = {"temporal.api.batch.v1.BatchOperationCancelActivities", batch_BatchOperationCancelActivities_fields, 3};
 
@@ -378,7 +378,7 @@ static const raftoral_message_type batch_BatchOperationSignal = {"temporal.api.b
 
 static const raftoral_field_rule batch_BatchOperationTerminateActivities_fields[3] = {
     [1] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [2] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 2097152},
 };
 static const raftoral_message_type batch_BatchOperationTerminateActivities = {"temporal.api.batch.v1.BatchOperationTerminateActivities", batch_BatchOperationTerminateActivities_fields, 3};
 
@@ -2162,7 +2162,7 @@ static const raftoral_field_rule workflowservice_RequestCancelActivityExecutionR
     [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [5] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [6] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 2097152},
 };
 static const raftoral_message_type workflowservice_RequestCancelActivityExecutionRequest = {"temporal.api.workflowservice.v1.RequestCancelActivityExecutionRequest", workflowservice_RequestCancelActivityExecutionRequest_fields, 7};
 
@@ -2172,7 +2172,7 @@ static const raftoral_field_rule workflowservice_RequestCancelNexusOperationExec
     [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [5] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [6] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 2097152},
 };
 static const raftoral_message_type workflowservice_RequestCancelNexusOperationExecutionRequest = {"temporal.api.workflowservice.v1.RequestCancelNexusOperationExecutionRequest", workflowservice_RequestCancelNexusOperationExecutionRequest_fields, 7};
 
@@ -2523,7 +2523,7 @@ static const raftoral_field_rule workflowservice_StartBatchOperationRequest_fiel
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "visibility_query", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
     [3] = {.name = "job_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [4] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 2097152},
     [5] = {.name = "executions", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_WorkflowExecution, .is_repeated = true},
     [6] = {.name = "max_operations_per_second", .form = RAFTORAL_FORM_FIXED32, .limit = UINT32_MAX},
     [10] = {.name = "termination_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationTermination},
@@ -2619,7 +2619,7 @@ static const raftoral_message_type workflowservice_StartWorkflowExecutionRequest
 static const raftoral_field_rule workflowservice_StopBatchOperationRequest_fields[5] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "job_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [3] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 2097152},
     [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
 };
 static const raftoral_message_type workflowservice_StopBatchOperationRequest = {"temporal.api.workflowservice.v1.StopBatchOperationRequest", workflowservice_StopBatchOperationRequest_fields, 5};
@@ -2630,7 +2630,7 @@ static const raftoral_field_rule workflowservice_TerminateActivityExecutionReque
     [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [5] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [6] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 2097152},
 };
 static const raftoral_message_type workflowservice_TerminateActivityExecutionRequest = {"temporal.api.workflowservice.v1.TerminateActivityExecutionRequest", workflowservice_TerminateActivityExecutionRequest_fields, 7};
 
@@ -2640,7 +2640,7 @@ static const raftoral_field_rule workflowservice_TerminateNexusOperationExecutio
     [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [5] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [6] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 2097152},
 };
 static const raftoral_message_type workflowservice_TerminateNexusOperationExecutionRequest = {"temporal.api.workflowservice.v1.TerminateNexusOperationExecutionRequest", workflowservice_TerminateNexusOperationExecutionRequest_fields, 7};
 

@@ -71,6 +71,7 @@ package enum AllEngineMessages {
         BatchProgress.self,
         BatchVariant.self,
         BatchSelection.self,
+        ConfirmedRuns.self,
         ListPosition.self,
         Repair.self,
         Origin.self,

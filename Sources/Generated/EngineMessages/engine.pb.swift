@@ -2084,8 +2084,10 @@ public struct BatchJob: ComparedByEncoding {
     public var variant: Optional<BatchVariant>
     /// In a spread namespace.
     public var part: Optional<BatchPart>
+    /// As in StartBatch, until the job ends.
+    public var confirmed: [ConfirmedRuns]
 
-    public init(number: LogIndex = 0, namespace: UInt32 = 0, request: Temporal.StartBatchOperationRequest, fingerprint: UInt64 = 0, state: Temporal.BatchOperationState = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, totalCount: Int64 = 0, completedCount: Int64 = 0, failedCount: Int64 = 0, position: ListPosition? = nil, problem: String = "", selection: BatchSelection? = nil, wait: String = "", lastStepHash: UInt64 = 0, principal: [UInt8] = [], variant: BatchVariant? = nil, part: BatchPart? = nil) {
+    public init(number: LogIndex = 0, namespace: UInt32 = 0, request: Temporal.StartBatchOperationRequest, fingerprint: UInt64 = 0, state: Temporal.BatchOperationState = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, totalCount: Int64 = 0, completedCount: Int64 = 0, failedCount: Int64 = 0, position: ListPosition? = nil, problem: String = "", selection: BatchSelection? = nil, wait: String = "", lastStepHash: UInt64 = 0, principal: [UInt8] = [], variant: BatchVariant? = nil, part: BatchPart? = nil, confirmed: [ConfirmedRuns] = []) {
         self.number = number
         self.namespace = namespace
         self.request = request
@@ -2104,6 +2106,7 @@ public struct BatchJob: ComparedByEncoding {
         self.principal = principal
         self.variant = variant
         self.part = part
+        self.confirmed = confirmed
     }
 }
 
@@ -2139,11 +2142,13 @@ extension BatchJob: ProtobufMessage {
             lastStepHash: raw.pointee.last_step_hash,
             principal: FieldReader.bytes(raw.pointee.principal),
             variant: try FieldReader.message(raw.pointee.variant),
-            part: try FieldReader.message(raw.pointee.part))
+            part: try FieldReader.message(raw.pointee.part),
+            confirmed: try FieldReader.list(raw.pointee.n_confirmed, raw.pointee.confirmed) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.BatchJob.confirmed") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.confirmed.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(440, since: mark) } }
         if let value = self.part { do { let mark = writer.count; value.write(to: &writer); writer.header(340, since: mark) } }
         if let value = self.variant { do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) } }
         if !self.principal.isEmpty { writer.bytes(170, self.principal) }
@@ -2361,6 +2366,51 @@ extension BatchSelection: ProtobufMessage {
     }
 }
 
+/// What the preview of a job has selected in one shard.
+public struct ConfirmedRuns: ComparedByEncoding {
+    public var hashRange: HashRange
+    public var totalCount: Int64
+    public var position: Optional<ListPosition>
+    public var selection: Optional<BatchSelection>
+
+    public init(hashRange: HashRange = 0, totalCount: Int64 = 0, position: ListPosition? = nil, selection: BatchSelection? = nil) {
+        self.hashRange = hashRange
+        self.totalCount = totalCount
+        self.position = position
+        self.selection = selection
+    }
+}
+
+extension ConfirmedRuns: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__ConfirmedRuns
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__confirmed_runs__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.ConfirmedRuns" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__confirmed_runs__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            hashRange: HashRange(rawValue: raw.pointee.hash_range),
+            totalCount: raw.pointee.total_count,
+            position: try FieldReader.message(raw.pointee.position),
+            selection: try FieldReader.message(raw.pointee.selection))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.selection { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.position { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.totalCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.totalCount)) }
+        if self.hashRange.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.hashRange.rawValue)) }
+    }
+}
+
 extension ExecutionCommand {
     public struct StartBatch: Equatable, Sendable {
         public var request: Temporal.StartBatchOperationRequest
@@ -2376,8 +2426,10 @@ extension ExecutionCommand {
         public var part: Optional<BatchPart>
         /// `home_milliseconds` of all jobs that run at the home.
         public var openMilliseconds: [Int64]
+        /// From protocol level 9 on. In the log, only the home of a spread namespace has them, for the other shards.
+        public var confirmed: [ConfirmedRuns]
 
-        public init(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0, selection: BatchSelection? = nil, variant: BatchVariant? = nil, part: BatchPart? = nil, openMilliseconds: [Int64] = []) {
+        public init(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0, selection: BatchSelection? = nil, variant: BatchVariant? = nil, part: BatchPart? = nil, openMilliseconds: [Int64] = [], confirmed: [ConfirmedRuns] = []) {
             self.request = request
             self.totalCount = totalCount
             self.position = position
@@ -2386,6 +2438,7 @@ extension ExecutionCommand {
             self.variant = variant
             self.part = part
             self.openMilliseconds = openMilliseconds
+            self.confirmed = confirmed
         }
     }
 }
@@ -2403,11 +2456,13 @@ extension ExecutionCommand.StartBatch: ProtobufMapped {
             selection: try FieldReader.message(raw.pointee.selection),
             variant: try FieldReader.message(raw.pointee.variant),
             part: try FieldReader.message(raw.pointee.part),
-            openMilliseconds: FieldReader.numbers(raw.pointee.n_open_milliseconds, raw.pointee.open_milliseconds))
+            openMilliseconds: FieldReader.numbers(raw.pointee.n_open_milliseconds, raw.pointee.open_milliseconds),
+            confirmed: try FieldReader.list(raw.pointee.n_confirmed, raw.pointee.confirmed) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.StartBatch.confirmed") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.confirmed.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(440, since: mark) } }
         if !self.openMilliseconds.isEmpty { let mark = writer.count; for element in self.openMilliseconds.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(341, since: mark) }
         if let value = self.part { do { let mark = writer.count; value.write(to: &writer); writer.header(340, since: mark) } }
         if let value = self.variant { do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) } }

@@ -165,6 +165,62 @@ public enum Health: ProtobufEnum {
     }
 }
 
+public enum ListedKind: ProtobufEnum {
+    case workflows
+    /// Standalone ones, as are the operations.
+    case activities
+    case operations
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .workflows
+        case 1: self = .activities
+        case 2: self = .operations
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .workflows: 0
+        case .activities: 1
+        case .operations: 2
+        case .unrecognized(let number): number
+        }
+    }
+}
+
+/// Which of the runs that match its filter a batch job takes.
+public enum BatchReach: ProtobufEnum {
+    case running
+    /// A reset or a repair: those without a successor.
+    case newest
+    /// A deletion.
+    case all
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .running
+        case 1: self = .newest
+        case 2: self = .all
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .running: 0
+        case .newest: 1
+        case .all: 2
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 public struct GetOverviewRequest: WireMessage {
     /// Empty: default.
     public var namespace: String
@@ -534,8 +590,10 @@ public struct FailureGroup: WireMessage {
     public var newest: RunFailure
     /// The group is too large for an exact count.
     public var isEstimate: Bool
+    /// The most frequent first; further runs of `count` may have other ones.
+    public var messages: [FailureMessage]
 
-    public init(namespace: String = "", type: String = "", count: UInt64 = 0, query: String = "", firstMilliseconds: Int64 = 0, lastMilliseconds: Int64 = 0, newest: RunFailure, isEstimate: Bool = false) {
+    public init(namespace: String = "", type: String = "", count: UInt64 = 0, query: String = "", firstMilliseconds: Int64 = 0, lastMilliseconds: Int64 = 0, newest: RunFailure, isEstimate: Bool = false, messages: [FailureMessage] = []) {
         self.namespace = namespace
         self.type = type
         self.count = count
@@ -544,6 +602,7 @@ public struct FailureGroup: WireMessage {
         self.lastMilliseconds = lastMilliseconds
         self.newest = newest
         self.isEstimate = isEstimate
+        self.messages = messages
     }
 }
 
@@ -569,11 +628,13 @@ extension FailureGroup: ProtobufMessage {
             firstMilliseconds: raw.pointee.first_milliseconds,
             lastMilliseconds: raw.pointee.last_milliseconds,
             newest: try FieldReader.messageOrBlank(raw.pointee.newest),
-            isEstimate: raw.pointee.is_estimate != 0)
+            isEstimate: raw.pointee.is_estimate != 0,
+            messages: try FieldReader.list(raw.pointee.n_messages, raw.pointee.messages) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.FailureGroup.messages") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.messages.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(440, since: mark) } }
         if self.isEstimate { writer.varint(8, self.isEstimate ? 1 : 0) }
         do { let mark = writer.count; self.newest.write(to: &writer); writer.header(7, since: mark) }
         if self.lastMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.lastMilliseconds)) }
@@ -582,6 +643,49 @@ extension FailureGroup: ProtobufMessage {
         if self.count != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.count)) }
         if !self.type.isEmpty { writer.text(2, self.type) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+/// The runs of a failure group that have the same message.
+public struct FailureMessage: WireMessage {
+    /// Its first line.
+    public var text: String
+    public var count: UInt64
+    /// A filter for these runs.
+    public var query: String
+
+    public init(text: String = "", count: UInt64 = 0, query: String = "") {
+        self.text = text
+        self.count = count
+        self.query = query
+    }
+}
+
+extension FailureMessage: ProtobufMessage {
+    public typealias Raw = Raftoral__FailureMessage
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__failure_message__init(raw) }
+    public static var protobufName: StaticString { "raftoral.FailureMessage" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__failure_message__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            text: try FieldReader.text(raw.pointee.text, "raftoral.FailureMessage.text"),
+            count: raw.pointee.count,
+            query: try FieldReader.text(raw.pointee.query, "raftoral.FailureMessage.query"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.query.isEmpty { writer.text(3, self.query) }
+        if self.count != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.count)) }
+        if !self.text.isEmpty { writer.text(1, self.text) }
     }
 }
 
@@ -804,6 +908,78 @@ extension SearchWorkflowsResponse: ProtobufMessage {
         if self.isPartial { writer.varint(3, self.isPartial ? 1 : 0) }
         if !self.query.isEmpty { writer.text(2, self.query) }
         for element in self.workflowIDs.reversed() { writer.text(1, element) }
+    }
+}
+
+public struct CheckFilterRequest: WireMessage {
+    public var namespace: String
+    public var query: String
+    public var kind: ListedKind
+
+    public init(namespace: String = "", query: String = "", kind: ListedKind = .workflows) {
+        self.namespace = namespace
+        self.query = query
+        self.kind = kind
+    }
+}
+
+extension CheckFilterRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__CheckFilterRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__check_filter_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.CheckFilterRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__check_filter_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.CheckFilterRequest.namespace"),
+            query: try FieldReader.text(raw.pointee.query, "raftoral.CheckFilterRequest.query"),
+            kind: ListedKind(rawValue: Int32(truncatingIfNeeded: raw.pointee.kind.rawValue)))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.kind.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.kind.rawValue)) }
+        if !self.query.isEmpty { writer.text(2, self.query) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct CheckFilterResponse: WireMessage {
+    public var unknownNames: [String]
+
+    public init(unknownNames: [String] = []) {
+        self.unknownNames = unknownNames
+    }
+}
+
+extension CheckFilterResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__CheckFilterResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__check_filter_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.CheckFilterResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__check_filter_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            unknownNames: try FieldReader.list(raw.pointee.n_unknown_names, raw.pointee.unknown_names) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.CheckFilterResponse.unknown_names") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.unknownNames.reversed() { writer.text(1, element) }
     }
 }
 
@@ -1446,6 +1622,93 @@ extension StartBatchPauseResponse: ProtobufMessage {
     }
 }
 
+public struct SelectBatchRunsRequest: WireMessage {
+    public var namespace: String
+    public var query: String
+    public var reach: BatchReach
+    /// Standalone ones.
+    public var isOfActivities: Bool
+
+    public init(namespace: String = "", query: String = "", reach: BatchReach = .running, isOfActivities: Bool = false) {
+        self.namespace = namespace
+        self.query = query
+        self.reach = reach
+        self.isOfActivities = isOfActivities
+    }
+}
+
+extension SelectBatchRunsRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__SelectBatchRunsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__select_batch_runs_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SelectBatchRunsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__select_batch_runs_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.SelectBatchRunsRequest.namespace"),
+            query: try FieldReader.text(raw.pointee.query, "raftoral.SelectBatchRunsRequest.query"),
+            reach: BatchReach(rawValue: Int32(truncatingIfNeeded: raw.pointee.reach.rawValue)),
+            isOfActivities: raw.pointee.is_of_activities != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.isOfActivities { writer.varint(4, self.isOfActivities ? 1 : 0) }
+        if self.reach.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.reach.rawValue)) }
+        if !self.query.isEmpty { writer.text(2, self.query) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct SelectBatchRunsResponse: WireMessage {
+    public var count: UInt64
+    /// For the filter of the job: FILTER WITHIN 'selection'; empty: the cluster's level is too low.
+    public var selection: String
+    /// Short, and the same as long as the same runs are selected.
+    public var digest: String
+
+    public init(count: UInt64 = 0, selection: String = "", digest: String = "") {
+        self.count = count
+        self.selection = selection
+        self.digest = digest
+    }
+}
+
+extension SelectBatchRunsResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__SelectBatchRunsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__select_batch_runs_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SelectBatchRunsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__select_batch_runs_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            count: raw.pointee.count,
+            selection: try FieldReader.text(raw.pointee.selection, "raftoral.SelectBatchRunsResponse.selection"),
+            digest: try FieldReader.text(raw.pointee.digest, "raftoral.SelectBatchRunsResponse.digest"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.digest.isEmpty { writer.text(3, self.digest) }
+        if !self.selection.isEmpty { writer.text(2, self.selection) }
+        if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
+    }
+}
+
 /// A quota of 0 is none.
 public struct NamespaceUsage: WireMessage {
     /// Workflows, standalone activities and standalone operations.
@@ -1743,8 +2006,10 @@ public struct ClusterReport: WireMessage {
     public var backupMilliseconds: Int64
     /// The archive has everything until this time; 0: there is none, or it is not known.
     public var archiveMilliseconds: Int64
+    /// None: the cluster has one workflow group.
+    public var groups: [GroupReport]
 
-    public init(health: Health = .unspecified, verdict: String = "", notes: [String] = [], nodes: [NodeReport] = [], events: [ClusterEvent] = [], clusterID: String = "", answeringNodeID: NodeID = 0, backupMilliseconds: Int64 = 0, archiveMilliseconds: Int64 = 0) {
+    public init(health: Health = .unspecified, verdict: String = "", notes: [String] = [], nodes: [NodeReport] = [], events: [ClusterEvent] = [], clusterID: String = "", answeringNodeID: NodeID = 0, backupMilliseconds: Int64 = 0, archiveMilliseconds: Int64 = 0, groups: [GroupReport] = []) {
         self.health = health
         self.verdict = verdict
         self.notes = notes
@@ -1754,6 +2019,7 @@ public struct ClusterReport: WireMessage {
         self.answeringNodeID = answeringNodeID
         self.backupMilliseconds = backupMilliseconds
         self.archiveMilliseconds = archiveMilliseconds
+        self.groups = groups
     }
 }
 
@@ -1780,11 +2046,13 @@ extension ClusterReport: ProtobufMessage {
             clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.ClusterReport.cluster_id"),
             answeringNodeID: try FieldReader.identifier(raw.pointee.answering_node_id, "raftoral.ClusterReport.answering_node_id"),
             backupMilliseconds: raw.pointee.backup_milliseconds,
-            archiveMilliseconds: raw.pointee.archive_milliseconds)
+            archiveMilliseconds: raw.pointee.archive_milliseconds,
+            groups: try FieldReader.list(raw.pointee.n_groups, raw.pointee.groups) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ClusterReport.groups") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.groups.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(440, since: mark) } }
         if self.archiveMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.archiveMilliseconds)) }
         if self.backupMilliseconds != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.backupMilliseconds)) }
         if self.answeringNodeID.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.answeringNodeID.rawValue)) }
@@ -1794,6 +2062,47 @@ extension ClusterReport: ProtobufMessage {
         for element in self.notes.reversed() { writer.text(3, element) }
         if !self.verdict.isEmpty { writer.text(2, self.verdict) }
         if self.health.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.health.rawValue)) }
+    }
+}
+
+public struct GroupReport: WireMessage {
+    public var groupID: GroupID
+    public var nodeIDs: [NodeID]
+    /// By name; a sharded one is in each group that has a shard of it.
+    public var namespaces: [String]
+
+    public init(groupID: GroupID = 0, nodeIDs: [NodeID] = [], namespaces: [String] = []) {
+        self.groupID = groupID
+        self.nodeIDs = nodeIDs
+        self.namespaces = namespaces
+    }
+}
+
+extension GroupReport: ProtobufMessage {
+    public typealias Raw = Raftoral__GroupReport
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__group_report__init(raw) }
+    public static var protobufName: StaticString { "raftoral.GroupReport" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__group_report__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.GroupReport.group_id"),
+            nodeIDs: try FieldReader.list(raw.pointee.n_node_ids, raw.pointee.node_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.GroupReport.node_ids") },
+            namespaces: try FieldReader.list(raw.pointee.n_namespaces, raw.pointee.namespaces) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.GroupReport.namespaces") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.namespaces.reversed() { writer.text(3, element) }
+        if !self.nodeIDs.isEmpty { let mark = writer.count; for element in self.nodeIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(2, since: mark) }
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
     }
 }
 
@@ -2743,6 +3052,7 @@ public enum DiagnosisServicePath {
     public static let resendCallbacks = "/raftoral.DiagnosisService/ResendCallbacks"
     public static let getFailures = "/raftoral.DiagnosisService/GetFailures"
     public static let searchWorkflows = "/raftoral.DiagnosisService/SearchWorkflows"
+    public static let checkFilter = "/raftoral.DiagnosisService/CheckFilter"
     public static let getPollers = "/raftoral.DiagnosisService/GetPollers"
     public static let getNodeReport = "/raftoral.DiagnosisService/GetNodeReport"
     public static let getGroupOverview = "/raftoral.DiagnosisService/GetGroupOverview"
@@ -2784,6 +3094,12 @@ extension SearchWorkflowsRequest: MethodRequest {
     package var requestedNamespace: String { namespace }
 }
 
+extension CheckFilterRequest: MethodRequest {
+    package typealias Answer = CheckFilterResponse
+    package static var methodPath: String { DiagnosisServicePath.checkFilter }
+    package var requestedNamespace: String { namespace }
+}
+
 extension GetPollersRequest: MethodRequest {
     package typealias Answer = GetPollersResponse
     package static var methodPath: String { DiagnosisServicePath.getPollers }
@@ -2807,6 +3123,7 @@ public enum RepairServicePath {
     public static let planBatchRepair = "/raftoral.RepairService/PlanBatchRepair"
     public static let startBatchRepair = "/raftoral.RepairService/StartBatchRepair"
     public static let startBatchPause = "/raftoral.RepairService/StartBatchPause"
+    public static let selectBatchRuns = "/raftoral.RepairService/SelectBatchRuns"
 }
 
 extension PlanRepairRequest: MethodRequest {
@@ -2836,5 +3153,11 @@ extension StartBatchRepairRequest: MethodRequest {
 extension StartBatchPauseRequest: MethodRequest {
     package typealias Answer = StartBatchPauseResponse
     package static var methodPath: String { RepairServicePath.startBatchPause }
+    package var requestedNamespace: String { namespace }
+}
+
+extension SelectBatchRunsRequest: MethodRequest {
+    package typealias Answer = SelectBatchRunsResponse
+    package static var methodPath: String { RepairServicePath.selectBatchRuns }
     package var requestedNamespace: String { namespace }
 }

@@ -67,6 +67,7 @@ typedef struct Raftoral__Engine__BatchPart Raftoral__Engine__BatchPart;
 typedef struct Raftoral__Engine__BatchProgress Raftoral__Engine__BatchProgress;
 typedef struct Raftoral__Engine__BatchVariant Raftoral__Engine__BatchVariant;
 typedef struct Raftoral__Engine__BatchSelection Raftoral__Engine__BatchSelection;
+typedef struct Raftoral__Engine__ConfirmedRuns Raftoral__Engine__ConfirmedRuns;
 typedef struct Raftoral__Engine__StartBatch Raftoral__Engine__StartBatch;
 typedef struct Raftoral__Engine__BatchStep Raftoral__Engine__BatchStep;
 typedef struct Raftoral__Engine__EndBatch Raftoral__Engine__EndBatch;
@@ -1417,10 +1418,15 @@ struct  Raftoral__Engine__BatchJob
    * in a spread namespace
    */
   Raftoral__Engine__BatchPart *part;
+  /*
+   * as in StartBatch, until the job ends
+   */
+  size_t n_confirmed;
+  Raftoral__Engine__ConfirmedRuns **confirmed;
 };
 #define RAFTORAL__ENGINE__BATCH_JOB__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_job__descriptor) \
-    , 0, 0, NULL, 0, TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_UNSPECIFIED, 0, 0, 0, 0, 0, NULL, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, {0,NULL}, NULL, NULL }
+    , 0, 0, NULL, 0, TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_UNSPECIFIED, 0, 0, 0, 0, 0, NULL, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, {0,NULL}, NULL, NULL, 0,NULL }
 
 
 /*
@@ -1514,6 +1520,22 @@ struct  Raftoral__Engine__BatchSelection
     , 0, {0,NULL} }
 
 
+/*
+ * What the preview of a job has selected in one shard.
+ */
+struct  Raftoral__Engine__ConfirmedRuns
+{
+  ProtobufCMessage base;
+  uint64_t hash_range;
+  int64_t total_count;
+  Raftoral__Engine__ListPosition *position;
+  Raftoral__Engine__BatchSelection *selection;
+};
+#define RAFTORAL__ENGINE__CONFIRMED_RUNS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__confirmed_runs__descriptor) \
+    , 0, 0, NULL, NULL }
+
+
 struct  Raftoral__Engine__StartBatch
 {
   ProtobufCMessage base;
@@ -1541,10 +1563,15 @@ struct  Raftoral__Engine__StartBatch
    */
   size_t n_open_milliseconds;
   int64_t *open_milliseconds;
+  /*
+   * From protocol level 9 on. In the log, only the home of a spread namespace has them, for the other shards.
+   */
+  size_t n_confirmed;
+  Raftoral__Engine__ConfirmedRuns **confirmed;
 };
 #define RAFTORAL__ENGINE__START_BATCH__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_batch__descriptor) \
-    , NULL, 0, NULL, 0, NULL, NULL, NULL, 0,NULL }
+    , NULL, 0, NULL, 0, NULL, NULL, NULL, 0,NULL, 0,NULL }
 
 
 /*
@@ -3918,6 +3945,25 @@ Raftoral__Engine__BatchSelection *
 void   raftoral__engine__batch_selection__free_unpacked
                      (Raftoral__Engine__BatchSelection *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ConfirmedRuns methods */
+void   raftoral__engine__confirmed_runs__init
+                     (Raftoral__Engine__ConfirmedRuns         *message);
+size_t raftoral__engine__confirmed_runs__get_packed_size
+                     (const Raftoral__Engine__ConfirmedRuns   *message);
+size_t raftoral__engine__confirmed_runs__pack
+                     (const Raftoral__Engine__ConfirmedRuns   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__confirmed_runs__pack_to_buffer
+                     (const Raftoral__Engine__ConfirmedRuns   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ConfirmedRuns *
+       raftoral__engine__confirmed_runs__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__confirmed_runs__free_unpacked
+                     (Raftoral__Engine__ConfirmedRuns *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StartBatch methods */
 void   raftoral__engine__start_batch__init
                      (Raftoral__Engine__StartBatch         *message);
@@ -5316,6 +5362,9 @@ typedef void (*Raftoral__Engine__BatchVariant_Closure)
 typedef void (*Raftoral__Engine__BatchSelection_Closure)
                  (const Raftoral__Engine__BatchSelection *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__ConfirmedRuns_Closure)
+                 (const Raftoral__Engine__ConfirmedRuns *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__StartBatch_Closure)
                  (const Raftoral__Engine__StartBatch *message,
                   void *closure_data);
@@ -5578,6 +5627,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__batch_part__descriptor
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_progress__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_variant__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_selection__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__confirmed_runs__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_step__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__end_batch__descriptor;

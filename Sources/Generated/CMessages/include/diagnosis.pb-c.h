@@ -21,11 +21,14 @@ typedef struct Raftoral__GetOverviewResponse Raftoral__GetOverviewResponse;
 typedef struct Raftoral__OverallSummary Raftoral__OverallSummary;
 typedef struct Raftoral__NamespaceSummary Raftoral__NamespaceSummary;
 typedef struct Raftoral__FailureGroup Raftoral__FailureGroup;
+typedef struct Raftoral__FailureMessage Raftoral__FailureMessage;
 typedef struct Raftoral__RunFailure Raftoral__RunFailure;
 typedef struct Raftoral__GetFailuresRequest Raftoral__GetFailuresRequest;
 typedef struct Raftoral__GetFailuresResponse Raftoral__GetFailuresResponse;
 typedef struct Raftoral__SearchWorkflowsRequest Raftoral__SearchWorkflowsRequest;
 typedef struct Raftoral__SearchWorkflowsResponse Raftoral__SearchWorkflowsResponse;
+typedef struct Raftoral__CheckFilterRequest Raftoral__CheckFilterRequest;
+typedef struct Raftoral__CheckFilterResponse Raftoral__CheckFilterResponse;
 typedef struct Raftoral__PlanRepairRequest Raftoral__PlanRepairRequest;
 typedef struct Raftoral__RepairPlan Raftoral__RepairPlan;
 typedef struct Raftoral__RepairChange Raftoral__RepairChange;
@@ -38,11 +41,14 @@ typedef struct Raftoral__StartBatchRepairRequest Raftoral__StartBatchRepairReque
 typedef struct Raftoral__StartBatchRepairResponse Raftoral__StartBatchRepairResponse;
 typedef struct Raftoral__StartBatchPauseRequest Raftoral__StartBatchPauseRequest;
 typedef struct Raftoral__StartBatchPauseResponse Raftoral__StartBatchPauseResponse;
+typedef struct Raftoral__SelectBatchRunsRequest Raftoral__SelectBatchRunsRequest;
+typedef struct Raftoral__SelectBatchRunsResponse Raftoral__SelectBatchRunsResponse;
 typedef struct Raftoral__NamespaceUsage Raftoral__NamespaceUsage;
 typedef struct Raftoral__Problem Raftoral__Problem;
 typedef struct Raftoral__WaitCount Raftoral__WaitCount;
 typedef struct Raftoral__TypeReport Raftoral__TypeReport;
 typedef struct Raftoral__ClusterReport Raftoral__ClusterReport;
+typedef struct Raftoral__GroupReport Raftoral__GroupReport;
 typedef struct Raftoral__NodeReport Raftoral__NodeReport;
 typedef struct Raftoral__NodeFacts Raftoral__NodeFacts;
 typedef struct Raftoral__ClusterEvent Raftoral__ClusterEvent;
@@ -180,6 +186,30 @@ typedef enum _Raftoral__Health {
   RAFTORAL__HEALTH__HEALTH_DOWN = 3
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__HEALTH)
 } Raftoral__Health;
+typedef enum _Raftoral__ListedKind {
+  RAFTORAL__LISTED_KIND__LISTED_KIND_WORKFLOWS = 0,
+  /*
+   * standalone ones, as are the operations
+   */
+  RAFTORAL__LISTED_KIND__LISTED_KIND_ACTIVITIES = 1,
+  RAFTORAL__LISTED_KIND__LISTED_KIND_OPERATIONS = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__LISTED_KIND)
+} Raftoral__ListedKind;
+/*
+ * Which of the runs that match its filter a batch job takes.
+ */
+typedef enum _Raftoral__BatchReach {
+  RAFTORAL__BATCH_REACH__BATCH_REACH_RUNNING = 0,
+  /*
+   * a reset or a repair: those without a successor
+   */
+  RAFTORAL__BATCH_REACH__BATCH_REACH_NEWEST = 1,
+  /*
+   * a deletion
+   */
+  RAFTORAL__BATCH_REACH__BATCH_REACH_ALL = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__BATCH_REACH)
+} Raftoral__BatchReach;
 
 /* --- messages --- */
 
@@ -412,10 +442,36 @@ struct  Raftoral__FailureGroup
    * the group is too large for an exact count
    */
   protobuf_c_boolean is_estimate;
+  /*
+   * the most frequent first; further runs of `count` may have other ones
+   */
+  size_t n_messages;
+  Raftoral__FailureMessage **messages;
 };
 #define RAFTORAL__FAILURE_GROUP__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__failure_group__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, 0, 0,NULL }
+
+
+/*
+ * The runs of a failure group that have the same message.
+ */
+struct  Raftoral__FailureMessage
+{
+  ProtobufCMessage base;
+  /*
+   * its first line
+   */
+  char *text;
+  uint64_t count;
+  /*
+   * a filter for these runs
+   */
+  char *query;
+};
+#define RAFTORAL__FAILURE_MESSAGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__failure_message__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__RunFailure
@@ -524,6 +580,29 @@ struct  Raftoral__SearchWorkflowsResponse
 #define RAFTORAL__SEARCH_WORKFLOWS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__search_workflows_response__descriptor) \
     , 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL }
+
+
+struct  Raftoral__CheckFilterRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *query;
+  Raftoral__ListedKind kind;
+};
+#define RAFTORAL__CHECK_FILTER_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__check_filter_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__LISTED_KIND__LISTED_KIND_WORKFLOWS }
+
+
+struct  Raftoral__CheckFilterResponse
+{
+  ProtobufCMessage base;
+  size_t n_unknown_names;
+  char **unknown_names;
+};
+#define RAFTORAL__CHECK_FILTER_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__check_filter_response__descriptor) \
+    , 0,NULL }
 
 
 struct  Raftoral__PlanRepairRequest
@@ -825,6 +904,40 @@ struct  Raftoral__StartBatchPauseResponse
      }
 
 
+struct  Raftoral__SelectBatchRunsRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *query;
+  Raftoral__BatchReach reach;
+  /*
+   * standalone ones
+   */
+  protobuf_c_boolean is_of_activities;
+};
+#define RAFTORAL__SELECT_BATCH_RUNS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__select_batch_runs_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__BATCH_REACH__BATCH_REACH_RUNNING, 0 }
+
+
+struct  Raftoral__SelectBatchRunsResponse
+{
+  ProtobufCMessage base;
+  uint64_t count;
+  /*
+   * for the filter of the job: FILTER WITHIN 'selection'; empty: the cluster's level is too low
+   */
+  char *selection;
+  /*
+   * short, and the same as long as the same runs are selected
+   */
+  char *digest;
+};
+#define RAFTORAL__SELECT_BATCH_RUNS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__select_batch_runs_response__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
 /*
  * A quota of 0 is none.
  */
@@ -997,10 +1110,32 @@ struct  Raftoral__ClusterReport
    * the archive has everything until this time; 0: there is none, or it is not known
    */
   int64_t archive_milliseconds;
+  /*
+   * none: the cluster has one workflow group
+   */
+  size_t n_groups;
+  Raftoral__GroupReport **groups;
 };
 #define RAFTORAL__CLUSTER_REPORT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__cluster_report__descriptor) \
-    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0 }
+    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL }
+
+
+struct  Raftoral__GroupReport
+{
+  ProtobufCMessage base;
+  uint64_t group_id;
+  size_t n_node_ids;
+  uint64_t *node_ids;
+  /*
+   * by name; a sharded one is in each group that has a shard of it
+   */
+  size_t n_namespaces;
+  char **namespaces;
+};
+#define RAFTORAL__GROUP_REPORT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__group_report__descriptor) \
+    , 0, 0,NULL, 0,NULL }
 
 
 struct  Raftoral__NodeReport
@@ -1506,6 +1641,25 @@ Raftoral__FailureGroup *
 void   raftoral__failure_group__free_unpacked
                      (Raftoral__FailureGroup *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__FailureMessage methods */
+void   raftoral__failure_message__init
+                     (Raftoral__FailureMessage         *message);
+size_t raftoral__failure_message__get_packed_size
+                     (const Raftoral__FailureMessage   *message);
+size_t raftoral__failure_message__pack
+                     (const Raftoral__FailureMessage   *message,
+                      uint8_t             *out);
+size_t raftoral__failure_message__pack_to_buffer
+                     (const Raftoral__FailureMessage   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__FailureMessage *
+       raftoral__failure_message__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__failure_message__free_unpacked
+                     (Raftoral__FailureMessage *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__RunFailure methods */
 void   raftoral__run_failure__init
                      (Raftoral__RunFailure         *message);
@@ -1600,6 +1754,44 @@ Raftoral__SearchWorkflowsResponse *
                       const uint8_t       *data);
 void   raftoral__search_workflows_response__free_unpacked
                      (Raftoral__SearchWorkflowsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__CheckFilterRequest methods */
+void   raftoral__check_filter_request__init
+                     (Raftoral__CheckFilterRequest         *message);
+size_t raftoral__check_filter_request__get_packed_size
+                     (const Raftoral__CheckFilterRequest   *message);
+size_t raftoral__check_filter_request__pack
+                     (const Raftoral__CheckFilterRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__check_filter_request__pack_to_buffer
+                     (const Raftoral__CheckFilterRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__CheckFilterRequest *
+       raftoral__check_filter_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__check_filter_request__free_unpacked
+                     (Raftoral__CheckFilterRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__CheckFilterResponse methods */
+void   raftoral__check_filter_response__init
+                     (Raftoral__CheckFilterResponse         *message);
+size_t raftoral__check_filter_response__get_packed_size
+                     (const Raftoral__CheckFilterResponse   *message);
+size_t raftoral__check_filter_response__pack
+                     (const Raftoral__CheckFilterResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__check_filter_response__pack_to_buffer
+                     (const Raftoral__CheckFilterResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__CheckFilterResponse *
+       raftoral__check_filter_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__check_filter_response__free_unpacked
+                     (Raftoral__CheckFilterResponse *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__PlanRepairRequest methods */
 void   raftoral__plan_repair_request__init
@@ -1829,6 +2021,44 @@ Raftoral__StartBatchPauseResponse *
 void   raftoral__start_batch_pause_response__free_unpacked
                      (Raftoral__StartBatchPauseResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__SelectBatchRunsRequest methods */
+void   raftoral__select_batch_runs_request__init
+                     (Raftoral__SelectBatchRunsRequest         *message);
+size_t raftoral__select_batch_runs_request__get_packed_size
+                     (const Raftoral__SelectBatchRunsRequest   *message);
+size_t raftoral__select_batch_runs_request__pack
+                     (const Raftoral__SelectBatchRunsRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__select_batch_runs_request__pack_to_buffer
+                     (const Raftoral__SelectBatchRunsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SelectBatchRunsRequest *
+       raftoral__select_batch_runs_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__select_batch_runs_request__free_unpacked
+                     (Raftoral__SelectBatchRunsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__SelectBatchRunsResponse methods */
+void   raftoral__select_batch_runs_response__init
+                     (Raftoral__SelectBatchRunsResponse         *message);
+size_t raftoral__select_batch_runs_response__get_packed_size
+                     (const Raftoral__SelectBatchRunsResponse   *message);
+size_t raftoral__select_batch_runs_response__pack
+                     (const Raftoral__SelectBatchRunsResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__select_batch_runs_response__pack_to_buffer
+                     (const Raftoral__SelectBatchRunsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SelectBatchRunsResponse *
+       raftoral__select_batch_runs_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__select_batch_runs_response__free_unpacked
+                     (Raftoral__SelectBatchRunsResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__NamespaceUsage methods */
 void   raftoral__namespace_usage__init
                      (Raftoral__NamespaceUsage         *message);
@@ -1923,6 +2153,25 @@ Raftoral__ClusterReport *
                       const uint8_t       *data);
 void   raftoral__cluster_report__free_unpacked
                      (Raftoral__ClusterReport *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__GroupReport methods */
+void   raftoral__group_report__init
+                     (Raftoral__GroupReport         *message);
+size_t raftoral__group_report__get_packed_size
+                     (const Raftoral__GroupReport   *message);
+size_t raftoral__group_report__pack
+                     (const Raftoral__GroupReport   *message,
+                      uint8_t             *out);
+size_t raftoral__group_report__pack_to_buffer
+                     (const Raftoral__GroupReport   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__GroupReport *
+       raftoral__group_report__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__group_report__free_unpacked
+                     (Raftoral__GroupReport *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__NodeReport methods */
 void   raftoral__node_report__init
@@ -2305,6 +2554,9 @@ typedef void (*Raftoral__NamespaceSummary_Closure)
 typedef void (*Raftoral__FailureGroup_Closure)
                  (const Raftoral__FailureGroup *message,
                   void *closure_data);
+typedef void (*Raftoral__FailureMessage_Closure)
+                 (const Raftoral__FailureMessage *message,
+                  void *closure_data);
 typedef void (*Raftoral__RunFailure_Closure)
                  (const Raftoral__RunFailure *message,
                   void *closure_data);
@@ -2319,6 +2571,12 @@ typedef void (*Raftoral__SearchWorkflowsRequest_Closure)
                   void *closure_data);
 typedef void (*Raftoral__SearchWorkflowsResponse_Closure)
                  (const Raftoral__SearchWorkflowsResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__CheckFilterRequest_Closure)
+                 (const Raftoral__CheckFilterRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__CheckFilterResponse_Closure)
+                 (const Raftoral__CheckFilterResponse *message,
                   void *closure_data);
 typedef void (*Raftoral__PlanRepairRequest_Closure)
                  (const Raftoral__PlanRepairRequest *message,
@@ -2356,6 +2614,12 @@ typedef void (*Raftoral__StartBatchPauseRequest_Closure)
 typedef void (*Raftoral__StartBatchPauseResponse_Closure)
                  (const Raftoral__StartBatchPauseResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__SelectBatchRunsRequest_Closure)
+                 (const Raftoral__SelectBatchRunsRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__SelectBatchRunsResponse_Closure)
+                 (const Raftoral__SelectBatchRunsResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__NamespaceUsage_Closure)
                  (const Raftoral__NamespaceUsage *message,
                   void *closure_data);
@@ -2370,6 +2634,9 @@ typedef void (*Raftoral__TypeReport_Closure)
                   void *closure_data);
 typedef void (*Raftoral__ClusterReport_Closure)
                  (const Raftoral__ClusterReport *message,
+                  void *closure_data);
+typedef void (*Raftoral__GroupReport_Closure)
+                 (const Raftoral__GroupReport *message,
                   void *closure_data);
 typedef void (*Raftoral__NodeReport_Closure)
                  (const Raftoral__NodeReport *message,
@@ -2459,6 +2726,10 @@ struct Raftoral__DiagnosisService_Service
                            const Raftoral__SearchWorkflowsRequest *input,
                            Raftoral__SearchWorkflowsResponse_Closure closure,
                            void *closure_data);
+  void (*check_filter)(Raftoral__DiagnosisService_Service *service,
+                       const Raftoral__CheckFilterRequest *input,
+                       Raftoral__CheckFilterResponse_Closure closure,
+                       void *closure_data);
   void (*get_pollers)(Raftoral__DiagnosisService_Service *service,
                       const Raftoral__GetPollersRequest *input,
                       Raftoral__GetPollersResponse_Closure closure,
@@ -2485,6 +2756,7 @@ void raftoral__diagnosis_service__init (Raftoral__DiagnosisService_Service *serv
       function_prefix__ ## resend_callbacks,\
       function_prefix__ ## get_failures,\
       function_prefix__ ## search_workflows,\
+      function_prefix__ ## check_filter,\
       function_prefix__ ## get_pollers,\
       function_prefix__ ## get_node_report,\
       function_prefix__ ## get_group_overview  }
@@ -2512,6 +2784,10 @@ void raftoral__diagnosis_service__search_workflows(ProtobufCService *service,
                                                    const Raftoral__SearchWorkflowsRequest *input,
                                                    Raftoral__SearchWorkflowsResponse_Closure closure,
                                                    void *closure_data);
+void raftoral__diagnosis_service__check_filter(ProtobufCService *service,
+                                               const Raftoral__CheckFilterRequest *input,
+                                               Raftoral__CheckFilterResponse_Closure closure,
+                                               void *closure_data);
 void raftoral__diagnosis_service__get_pollers(ProtobufCService *service,
                                               const Raftoral__GetPollersRequest *input,
                                               Raftoral__GetPollersResponse_Closure closure,
@@ -2548,6 +2824,10 @@ struct Raftoral__RepairService_Service
                             const Raftoral__StartBatchPauseRequest *input,
                             Raftoral__StartBatchPauseResponse_Closure closure,
                             void *closure_data);
+  void (*select_batch_runs)(Raftoral__RepairService_Service *service,
+                            const Raftoral__SelectBatchRunsRequest *input,
+                            Raftoral__SelectBatchRunsResponse_Closure closure,
+                            void *closure_data);
 };
 typedef void (*Raftoral__RepairService_ServiceDestroy)(Raftoral__RepairService_Service *);
 void raftoral__repair_service__init (Raftoral__RepairService_Service *service,
@@ -2560,7 +2840,8 @@ void raftoral__repair_service__init (Raftoral__RepairService_Service *service,
       function_prefix__ ## repair_run,\
       function_prefix__ ## plan_batch_repair,\
       function_prefix__ ## start_batch_repair,\
-      function_prefix__ ## start_batch_pause  }
+      function_prefix__ ## start_batch_pause,\
+      function_prefix__ ## select_batch_runs  }
 void raftoral__repair_service__plan_repair(ProtobufCService *service,
                                            const Raftoral__PlanRepairRequest *input,
                                            Raftoral__RepairPlan_Closure closure,
@@ -2581,22 +2862,31 @@ void raftoral__repair_service__start_batch_pause(ProtobufCService *service,
                                                  const Raftoral__StartBatchPauseRequest *input,
                                                  Raftoral__StartBatchPauseResponse_Closure closure,
                                                  void *closure_data);
+void raftoral__repair_service__select_batch_runs(ProtobufCService *service,
+                                                 const Raftoral__SelectBatchRunsRequest *input,
+                                                 Raftoral__SelectBatchRunsResponse_Closure closure,
+                                                 void *closure_data);
 
 /* --- descriptors --- */
 
 extern const ProtobufCEnumDescriptor    raftoral__wait_reason__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__health__descriptor;
+extern const ProtobufCEnumDescriptor    raftoral__listed_kind__descriptor;
+extern const ProtobufCEnumDescriptor    raftoral__batch_reach__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_overview_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_group_overview_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__overall_summary__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__namespace_summary__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__failure_group__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__failure_message__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__run_failure__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_failures_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_failures_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__search_workflows_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__search_workflows_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__check_filter_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__check_filter_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__plan_repair_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__repair_plan__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__repair_change__descriptor;
@@ -2609,11 +2899,14 @@ extern const ProtobufCMessageDescriptor raftoral__start_batch_repair_request__de
 extern const ProtobufCMessageDescriptor raftoral__start_batch_repair_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__start_batch_pause_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__start_batch_pause_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__select_batch_runs_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__select_batch_runs_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__namespace_usage__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__problem__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__wait_count__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__type_report__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__cluster_report__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__group_report__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__node_report__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__node_facts__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__cluster_event__descriptor;

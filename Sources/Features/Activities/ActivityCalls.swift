@@ -20,10 +20,10 @@ package struct ActivityCalls: FeatureCalls {
         let problem = RunKind.activity.problem
         workflows.serve(
             Temporal.RequestCancelActivityExecutionRequest.self, unless: { problem($0.activityID) },
-            command: { .cancelStandaloneActivity(request: $0) })
+            command: { .cancelStandaloneActivity(request: $0.withShortReason) })
         workflows.serve(
             Temporal.TerminateActivityExecutionRequest.self, unless: { problem($0.activityID) },
-            command: { .terminateStandaloneActivity(request: $0) })
+            command: { .terminateStandaloneActivity(request: $0.withShortReason) })
         workflows.serve(
             Temporal.DeleteActivityExecutionRequest.self, unless: { problem($0.activityID) },
             command: { .deleteStandaloneActivity(request: $0) })

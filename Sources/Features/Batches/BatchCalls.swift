@@ -77,7 +77,7 @@ struct BatchCalls {
         let missing = request.jobID.isEmpty ? "JobId" : request.reason.isEmpty ? "Reason" : nil
         guard call.accept(unless: missing.map { "\($0) is not set on request." }) else { return }
         let end = ExecutionCommand.EndBatch(
-            jobID: request.jobID, problem: "stopped by '\(request.identity)': \(request.reason)")
+            jobID: request.jobID, problem: "stopped by '\(request.identity)': \(request.withShortReason.reason)")
         let name = request.namespaceName
         workflows.group.propose(.endBatch(end), in: name, by: call.principal) { result in
             guard call.succeeded(result) != nil else { return }

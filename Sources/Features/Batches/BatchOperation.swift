@@ -118,11 +118,11 @@ extension BatchOperation {
         case .cancelActivitiesOperation(let asked):
             let request = Temporal.RequestCancelActivityExecutionRequest(
                 activityID: id, runID: runID, identity: identity, reason: asked.reason.isEmpty ? reason : asked.reason)
-            commands = [.cancelStandaloneActivity(request: request)]
+            commands = [.cancelStandaloneActivity(request: request.withShortReason)]
         case .terminateActivitiesOperation(let asked):
             let request = Temporal.TerminateActivityExecutionRequest(
                 activityID: id, runID: runID, identity: identity, reason: asked.reason.isEmpty ? reason : asked.reason)
-            commands = [.terminateStandaloneActivity(request: request)]
+            commands = [.terminateStandaloneActivity(request: request.withShortReason)]
         case .deleteActivitiesOperation:
             commands = [.deleteStandaloneActivity(request: .init(activityID: id, runID: runID))]
         case .resetOperation(let asked):

@@ -21,10 +21,10 @@ struct OperationCalls {
         let problem = RunKind.operation.problem
         workflows.serve(
             Temporal.RequestCancelNexusOperationExecutionRequest.self, unless: { problem($0.operationID) },
-            command: { .cancelStandaloneOperation(request: $0) })
+            command: { .cancelStandaloneOperation(request: $0.withShortReason) })
         workflows.serve(
             Temporal.TerminateNexusOperationExecutionRequest.self, unless: { problem($0.operationID) },
-            command: { .terminateStandaloneOperation(request: $0) })
+            command: { .terminateStandaloneOperation(request: $0.withShortReason) })
         workflows.serve(
             Temporal.DeleteNexusOperationExecutionRequest.self, unless: { problem($0.operationID) },
             command: { .deleteStandaloneOperation(request: $0) })

@@ -154,7 +154,7 @@ struct RepairCalls {
     }
 
     func startBatchRepair(_ call: any ServiceCall, _ request: StartBatchRepairRequest) {
-        let texts = [request.reason, request.identity, request.jobID]
+        let texts = [request.identity, request.jobID]
         guard call.accept(unless: Self.problem(in: texts) ?? request.options.problem) else { return }
         let job = Temporal.StartBatchOperationRequest(
             namespace: request.namespaceName, visibilityQuery: request.query, jobID: request.jobID,
@@ -168,7 +168,7 @@ struct RepairCalls {
     }
 
     func startBatchPause(_ call: any ServiceCall, _ request: StartBatchPauseRequest) {
-        guard call.accept(unless: Self.problem(in: [request.reason, request.identity, request.jobID])) else { return }
+        guard call.accept(unless: Self.problem(in: [request.identity, request.jobID])) else { return }
         let job = Temporal.StartBatchOperationRequest(
             namespace: request.namespaceName, visibilityQuery: request.query, jobID: request.jobID,
             reason: request.reason,

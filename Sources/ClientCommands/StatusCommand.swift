@@ -75,7 +75,7 @@ package struct StatusCommand: ClientCommand {
         showGroup(
             "\(group.isEstimate ? "~" : "")\(group.count)", group.newest.summary, example: group.newest.workflowID,
             facts: facts,
-            [
+            group.messageLines + [
                 "→ Fix the cause, then retry from the failed step. This command shows the plan, and --yes runs it:",
                 group.retryCommand,
             ])
@@ -95,6 +95,25 @@ package struct StatusCommand: ClientCommand {
 }
 
 extension FailureGroup {
+    /// None if the title has the message of all runs.
+    fileprivate var messageLines: [String] {
+        guard messages.count > 1 else { return [] }
+        var lines = [
+            "Their messages differ. To retry only one kind, add AND RaftoralFailureMessage = '…' to the filter:"
+        ]
+        func add(_ number: UInt64, _ text: String) {
+            let width = max(0, "\(count)".count - "\(number)".count)
+            lines.append(String(repeating: " ", count: width + 2) + "\(number)  \(text)")
+        }
+        var rest = count
+        for message in messages {
+            add(message.count, "\"\(message.text)\"")
+            rest -= min(rest, message.count)
+        }
+        if rest > 0 { add(rest, "further runs") }
+        return lines
+    }
+
     fileprivate var retryCommand: String {
         "\(shellCommand("batch start retry", in: namespace)) --query \(query.shellQuoted) --reason retry\(typedConnectionFlags())"
     }
@@ -162,11 +181,17 @@ private struct StatusView: Encodable {
         var deadlineMilliseconds: Int64?
     }
 
+    struct Message: Encodable {
+        var text, query: String
+        var count: UInt64
+    }
+
     struct Failure: Encodable {
         var namespace, workflowType, summary, step, cause, workflowID, query, retryCommand: String
         var count: UInt64
         var isEstimate: Bool
         var firstMilliseconds, lastMilliseconds: Int64
+        var messages: [Message]
     }
 
     struct Node: Encodable {
@@ -221,7 +246,8 @@ private struct StatusView: Encodable {
                 cause: $0.newest.cause,
                 workflowID: $0.newest.workflowID, query: $0.query, retryCommand: $0.retryCommand, count: $0.count,
                 isEstimate: $0.isEstimate,
-                firstMilliseconds: $0.firstMilliseconds, lastMilliseconds: $0.lastMilliseconds)
+                firstMilliseconds: $0.firstMilliseconds, lastMilliseconds: $0.lastMilliseconds,
+                messages: $0.messages.map { one in Message(text: one.text, query: one.query, count: one.count) })
         }
         waiting = Dictionary(overview.waiting.map { ($0.reason.name, $0.count) }) { first, _ in first }
     }

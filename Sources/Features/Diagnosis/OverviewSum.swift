@@ -87,6 +87,12 @@ extension GetOverviewResponse {
         failures = largest.cut(to: FailureSurvey.listedGroupCountMax, &omittedFailureCount).ordered {
             $0.lastMilliseconds > $1.lastMilliseconds
         }
+        for place in failures.indices {
+            let messages = failures[place].messages.ordered {
+                ($1.count, UTF8Key($0.text)) < ($0.count, UTF8Key($1.text))
+            }
+            failures[place].messages = Array(messages.prefix(FailureSurvey.listedMessageCountMax))
+        }
     }
 }
 
@@ -161,6 +167,7 @@ extension FailureGroup {
     fileprivate mutating func add(_ other: Self) {
         count &+= other.count
         isEstimate = isEstimate || other.isEstimate
+        messages = (messages + other.messages).merged(by: { UTF8Key($0.text) }) { $0.count &+= $1.count }
         firstMilliseconds = min(firstMilliseconds, other.firstMilliseconds)
         if other.lastMilliseconds > lastMilliseconds {
             (lastMilliseconds, newest) = (other.lastMilliseconds, other.newest)

@@ -6,9 +6,22 @@ import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
-/// Gives each failed run the id of its group, as a row among its search attributes. So filters and deletions need nothing new.
+/// Gives each failed run the id of its group and its message, as rows among its search attributes. So filters and deletions need
+/// nothing new.
+///
+/// Earlier releases store failed runs without some of these rows, also on an image that they get during a rolling upgrade. So each
+/// batch notes its index, and a store at another index is completed when it is opened.
 enum FailureIndex {
     static let attribute = "RaftoralFailure"
+    /// Only in filters. Its rows have the name `attribute`, so that every release removes them with the group's id.
+    static let messageAttribute = "RaftoralFailureMessage"
+
+    static let creation =
+        "CREATE TABLE IF NOT EXISTS failure_index (only INTEGER PRIMARY KEY CHECK (only = 1), applied_index INTEGER NOT NULL);"
+    static let confirmation = "INSERT OR REPLACE INTO failure_index SELECT 1, applied_index FROM head"
+
+    /// Failed runs that one transaction adds to their groups, when a store of an earlier release is opened.
+    private static let runCountPerTransaction = 10_000
 
     /// A run that has not failed costs no statement.
     static func update(_ run: LogIndex, from old: ExecutionState?, to new: ExecutionState, in database: StateDatabase)
@@ -19,11 +32,47 @@ enum FailureIndex {
             return try database.execute(
                 "DELETE FROM run_attributes WHERE run = ? AND name = ?", .index(run), .text(attribute))
         }
-        guard let group = try RunEnding(of: run, new, database)?.group else { return }
-        try database.execute(
-            "INSERT OR IGNORE INTO run_attributes VALUES (?, ?, ?, ?, ?, ?)", .index(run), .text(attribute),
-            .integer(AttributeIndex.Form.string.rawValue), .text(group), .int(new.section),
-            .integer(new.closedMilliseconds))
+        try add(run, new, to: database)
+    }
+
+    private static func add(_ run: LogIndex, _ state: ExecutionState, to database: StateDatabase) throws(StorageError) {
+        guard let ending = try RunEnding(of: run, state, database), let group = ending.group else { return }
+        let rows: [(AttributeIndex.Form, String)] = [
+            (.string, group), (.failureMessage, ending.failure.failureMessage),
+        ]
+        for (form, value) in rows {
+            try database.execute(
+                "INSERT OR IGNORE INTO run_attributes VALUES (?, ?, ?, ?, ?, ?)", .index(run), .text(attribute),
+                .integer(form.rawValue), .text(value), .int(state.section), .integer(state.closedMilliseconds))
+        }
+    }
+
+    static func completeIfStale(_ database: StateDatabase, report: (String) -> Void) throws(StorageError) {
+        let isStale = """
+            SELECT EXISTS (SELECT 1 FROM run_counts WHERE status IN (3, 7))
+            AND NOT EXISTS (SELECT 1 FROM failure_index JOIN head USING (applied_index))
+            """
+        guard !database.isTrial, try database.number(isStale) == 1 else { return }
+        let lacking: SQL = """
+            SELECT run FROM run_states AS r INDEXED BY states_by_status
+            WHERE namespace IN (SELECT namespace FROM run_counts) AND status IN (3, 7) AND NOT EXISTS (SELECT 1 FROM run_attributes
+            WHERE run = r.run AND name = \(.text(attribute)) AND form = \(AttributeIndex.Form.failureMessage.rawValue))
+            """
+        let runs = try database.all(lacking.text, lacking.values) { LogIndex($0.number(0)) }
+        let reader = RunReader(database, group: .firstWorkflows)
+        for done in stride(from: 0, to: runs.count, by: runCountPerTransaction) {
+            if done > 0 { report("grouping the failed runs in \(database.path): \(done) of \(runs.count)") }
+            try database.transaction { () throws(StorageError) in
+                for index in runs[done...].prefix(runCountPerTransaction) {
+                    guard case .success(let run)? = try reader.runWithoutEvents(index), run.state.hasOpenFailure
+                    else { continue }
+                    try add(index, run.state, to: database)
+                }
+            }
+            try database.checkpoint()
+        }
+        try database.transaction { () throws(StorageError) in try database.run(confirmation) }
+        try database.checkpoint()
     }
 
     /// A new start of the same workflow id does not touch the failed run, so the filter has to exclude that case.
@@ -31,11 +80,15 @@ enum FailureIndex {
         "\(attribute) = \(Explanation.quoted(group)) AND RaftoralHasSuccessor = false"
     }
 
+    static func query(_ groupQuery: String, message: String) -> String {
+        "\(groupQuery) AND \(messageAttribute) = \(Explanation.quoted(message))"
+    }
+
     static func failure(of run: Execution, _ database: StateDatabase) throws(StorageError) -> RunFailure? {
         guard !run.isRunning, run.state.status != .completed,
             var failure = try RunEnding(of: run.id.index, run.state, database)?.failure
         else { return nil }
-        let sql = "SELECT value FROM run_attributes WHERE run = ? AND name = ?"
+        let sql = "SELECT value FROM run_attributes WHERE run = ? AND name = ? ORDER BY form"
         failure.query = try database.first(sql, [.index(run.id.index), .text(attribute)]) { query($0.text(0)) } ?? ""
         return failure
     }

@@ -14,6 +14,10 @@ struct FailureSurvey {
     static let countedRunCountMax: Int64 = 200_000
     /// Failed runs for which one overview checks whether their workflow was started again.
     static let checkedRunCountMax: Int64 = 5_000
+    /// Different messages that the overview lists for a failure group.
+    static let listedMessageCountMax = 5
+    /// The newest runs whose messages the overview counts, in a failure group that is too large for an exact count.
+    private static let sampledRunCountMax: Int64 = 1_000
 
     private let database: StateDatabase
     private var groups: [(report: FailureGroup, rows: SQL)] = []
@@ -68,6 +72,7 @@ struct FailureSurvey {
             sql: """
                 SELECT value FROM (SELECT run FROM run_states INDEXED BY states_by_status WHERE namespace = \(Int64(namespace)) AND status = 3
                 ORDER BY closed_ms DESC LIMIT \(countMax)) CROSS JOIN run_attributes USING (run) WHERE name = \(.text(FailureIndex.attribute))
+                AND form = \(AttributeIndex.Form.string.rawValue)
                 """
         ) { ids.append($0.text(0)) }
         return Set(ids).ordered()
@@ -92,11 +97,27 @@ struct FailureSurvey {
             var report = counted
             (report.type, report.newest) = (run.request.workflowType.name, failure)
             report.firstMilliseconds = try number("SELECT closed_ms \(rows) ORDER BY closed_ms LIMIT 1")
+            report.messages = try messages(of: report, rows)
             overview.failures.append(report)
         }
         overview.failures = overview.failures.ordered { $0.lastMilliseconds > $1.lastMilliseconds }
         overview.omittedFailureCount = UInt32(own.count - overview.failures.count)
         addCount(of: names, to: &overview)
+    }
+
+    private func messages(of group: FailureGroup, _ rows: SQL) throws(StorageError) -> [FailureMessage] {
+        let runCount = group.isEstimate ? Self.sampledRunCountMax : Self.checkedRunCountMax
+        let sql: SQL = """
+            SELECT m.value, count(*) FROM (SELECT run \(rows) ORDER BY closed_ms DESC LIMIT \(runCount)) AS c
+            CROSS JOIN run_attributes AS m ON m.run = c.run
+            WHERE m.name = \(.text(FailureIndex.attribute)) AND m.form = \(AttributeIndex.Form.failureMessage.rawValue)
+            GROUP BY m.value ORDER BY 2 DESC, 1 LIMIT \(Int64(Self.listedMessageCountMax))
+            """
+        return try database.all(sql.text, sql.values) { row in
+            let text = row.text(0)
+            return FailureMessage(
+                text: text, count: row.number(1), query: FailureIndex.query(group.query, message: text))
+        }
     }
 
     func addCount(of names: Set<String>, to overview: inout GetOverviewResponse) {

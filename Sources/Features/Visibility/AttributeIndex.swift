@@ -14,6 +14,8 @@ enum AttributeIndex: RunIndex {
         case time
         /// Beside a string of the type Text.
         case word
+        /// Beside the id of a failure group.
+        case failureMessage
     }
 
     static var tables: Tables {
@@ -24,6 +26,7 @@ enum AttributeIndex: RunIndex {
                     run INTEGER, name TEXT, form INTEGER, value, namespace INTEGER NOT NULL, closed_ms INTEGER NOT NULL,
                     PRIMARY KEY (run, name, form, value)) WITHOUT ROWID;
                 CREATE INDEX IF NOT EXISTS attributes_by_value ON run_attributes (namespace, name, form, value, closed_ms);
+                \(FailureIndex.creation)
                 """, removal: "")
         tables.describeInBackup = { database throws(StorageError) in
             try database.run(

@@ -46,6 +46,9 @@ enum Attribute {
     case column(Column)
     case wait(WaitColumn)
     case hasSuccessor
+    case failureMessage
+    /// One of `ShownAttributes`.
+    case shown(String)
     /// Without a type, it has the type of what it is compared with.
     case custom(String, Temporal.IndexedValueType?)
 }
@@ -63,13 +66,23 @@ struct AttributeNames {
 
     /// Temporal's server computes these. An empty list would be a wrong answer, so filters with them are refused.
     private static let unmaintained: SearchAttributeTypes = [
-        "BinaryChecksums": .keywordList, "BuildIds": .keywordList, "StateTransitionCount": .int,
-        "TemporalExternalPayloadCount": .int, "TemporalExternalPayloadSizeBytes": .int,
-        "TemporalPauseInfo": .keywordList,
+        "BinaryChecksums": .keywordList, "StateTransitionCount": .int, "TemporalExternalPayloadCount": .int,
+        "TemporalExternalPayloadSizeBytes": .int,
     ]
 
-    static let system: SearchAttributeTypes = Column.allCases.reduce(into: predefined.merging(unmaintained) { $1 }) {
-        $0[$1.rawValue] = $1.type
+    static let system: SearchAttributeTypes = {
+        var types = predefined.merging(unmaintained) { $1 }
+        for column in Column.allCases { types[column.rawValue] = column.type }
+        for name in ShownAttributes.names { types[name] = .keywordList }
+        return types
+    }()
+
+    private static let hasSuccessor = "RaftoralHasSuccessor"
+
+    /// Every namespace knows the name.
+    static func isBuiltIn(_ name: String) -> Bool {
+        system[name] != nil || WaitColumn(name: name) != nil
+            || [hasSuccessor, FailureIndex.attribute, FailureIndex.messageAttribute].contains(name)
     }
 
     /// Unknown names of one filter that are compared with the known ones.
@@ -101,13 +114,23 @@ struct AttributeNames {
         }
     }
 
+    /// The names that mean nothing in this shard, in order. Those that resemble a known one are refused instead.
+    func unknownNames(in filter: FilterSyntax) -> [String] {
+        Set(filter.root.terms.map(\.name)).ordered().filter { name in
+            guard case .custom(_, nil)? = try? attribute(name) else { return false }
+            return !used.contains(name)
+        }
+    }
+
     func attribute(_ name: String) throws(FilterProblem) -> Attribute {
         if let column = Column(rawValue: name) ?? columns[name] { return .column(column) }
+        if ShownAttributes.names.contains(name) { return .shown(name) }
         if let type = registered[name] ?? Self.predefined[name] { return .custom(name, type) }
         if Self.unmaintained[name] != nil {
             throw .unsupported("Raftoral does not maintain the search attribute '\(name)'")
         }
-        if name == "RaftoralHasSuccessor" { return .hasSuccessor }
+        if name == Self.hasSuccessor { return .hasSuccessor }
+        if name == FailureIndex.messageAttribute { return .failureMessage }
         if name == FailureIndex.attribute { return .custom(name, .keyword) }
         if used.contains(name) { return .custom(name, nil) }
         if let column = WaitColumn(name: name) { return .wait(column) }

@@ -32,6 +32,8 @@ struct Term: Sendable {
         case isOwned(OwnedRows)
         /// 1 if its workflow id has had a later run, and 0 otherwise.
         case hasSuccessor(Test)
+        /// A list of `ShownAttributes` has a value that passes the test.
+        case shown(String, Test)
         case hasAttribute(String)
         /// One of its values passes the test for its form. A run without a list has an empty one.
         case attribute(String, [(form: AttributeIndex.Form, test: Test)], isList: Bool)
@@ -79,6 +81,13 @@ extension FilterSyntax.Comparison {
         case .hasSuccessor:
             try checkOperator(for: .bool)
             return .hasSuccessor(try test(\.bool))
+        case .shown(let name):
+            try checkOperator(for: .keywordList)
+            return .shown(name, try test(\.string))
+        case .failureMessage where operation == .isSet: return .hasAttribute(FailureIndex.attribute)
+        case .failureMessage:
+            try checkOperator(for: .keyword)
+            return .attribute(FailureIndex.attribute, [(.failureMessage, try test(\.string))], isList: false)
         case .wait where operation == .isSet: return .waits
         case .wait(let column):
             try checkOperator(for: column == .reason ? .keywordList : .keyword)

@@ -55,7 +55,10 @@ struct RunSearch {
 
     private static let open = RunTables.openMilliseconds
 
-    init(_ database: StateDatabase, _ scope: SearchScope) { (self.database, self.scope) = (database, scope) }
+    init(_ database: StateDatabase, _ scope: SearchScope) {
+        (self.database, self.scope) = (database, scope)
+        database.showsTest = ShownAttributes.holds
+    }
 
     /// The condition holds for no stray.
     func condition(_ filter: FilterSyntax) throws(StorageError) -> Result<Condition, FilterProblem> {

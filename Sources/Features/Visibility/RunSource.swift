@@ -110,7 +110,7 @@ struct RunPlanner {
             let rows: SQL =
                 "FROM run_states INDEXED BY states_by_run_id WHERE namespace = \(search.namespace) AND \(test.sql("run_id"))"
             return [.init(rows: rows, isOrdered: false)]
-        case .column, .wait, .waits, .isOwned, .hasSuccessor: return nil
+        case .column, .wait, .waits, .isOwned, .hasSuccessor, .shown: return nil
         case .hasAttribute(let name): return [.init(rows: attributes(name), isOrdered: false, hasRepeats: true)]
         case .attribute(let name, let tests, _):
             return tests.flatMap {

@@ -86,6 +86,7 @@ extension Term.Subject {
         case .wait(let condition):
             return
                 "(SELECT \(condition) FROM run_waits CROSS JOIN wait_groups AS g USING (namespace, wait) WHERE run = r.run)"
+        case .shown(let name, let test): return ShownAttributes.sql(name, test)
         case .hasAttribute(let name):
             return "EXISTS (SELECT 1 FROM run_attributes WHERE run = r.run AND name = \(.text(name)))"
         case .attribute(let name, let tests, let isList):

@@ -14,6 +14,16 @@ package final class Visibility: Feature {
 
     package init(_ stored: StoredState?, in engine: ExecutionMachine) {}
 
+    package static func migrate(_ database: StateDatabase, indexes _: [any RunIndex.Type], report: (String) -> Void)
+        throws(StorageError)
+    {
+        try FailureIndex.completeIfStale(database, report: report)
+    }
+
+    package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
+        batch.execute(FailureIndex.confirmation)
+    }
+
     package static func start(in workflows: Workflows, _ router: Router) {
         VisibilityCalls(workflows: workflows).register(on: router)
     }

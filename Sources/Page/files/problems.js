@@ -67,6 +67,15 @@ const namespaceTag = (ns) =>
   shared.overview?.namespaces?.length !== 1 && h("a.tag", { href: href("overview", { ns }), title: "Namespace" }, ns);
 
 /** @param {Raftoral.FailureGroup} group */
+function messageList({ messages = [], count: total, namespace: ns }) {
+  const rest = messages.reduce((left, message) => left - int(message.count), int(total));
+  return messages.length > 1 && h("ul.messages",
+    messages.map(({ text, query: q, count: runs }) =>
+      h("li", h("a", { href: href("workflows", { q, ns }) }, h("strong", `${count(runs)} ×`), ` ${text ?? "no message"}`))),
+    rest > 0 && h("li.muted", `and ${plural(rest, "further run")}`));
+}
+
+/** @param {Raftoral.FailureGroup} group */
 export function failureRow(group) {
   const { count: total, newest = {}, namespace: ns = route().namespace } = group;
   const [runs, run] = [href("workflows", { q: group.query, ns }), runHref({ ...newest, namespace: ns })];
@@ -74,7 +83,7 @@ export function failureRow(group) {
   return h("li.problem", { key: runs },
     h("a.count.failed", { href: runs, class: int(total) > 999 && "large", "aria-label": plural(total, "failed workflow") },
       group.isEstimate && "~", count(total)),
-    h("div", explanation(newest.summary, isSingle ? run : runs),
+    h("div", explanation(newest.summary, isSingle ? run : runs), messageList(group),
       h("p.meta", namespaceTag(ns), dotted(
         [!isSingle && "newest: ", id(newest.workflowId, run)],
         name(group.workflowType),

@@ -17,7 +17,7 @@ const STATUSES = {
   Paused: "Paused", Canceled: "Canceled", Terminated: "Terminated", ContinuedAsNew: "Continued",
 };
 /** Runs have these search attributes, but filters refuse them. */
-const UNINDEXED = /^(BuildIds|BinaryChecksums|TemporalPauseInfo|TemporalExternalPayload.*)$/;
+const UNINDEXED = /^(BinaryChecksums|TemporalExternalPayload.*)$/;
 const TIME_ZONE = new Intl.DateTimeFormat().resolvedOptions().timeZone;
 
 /** @type {typeof import("./bulk.js") | undefined} */

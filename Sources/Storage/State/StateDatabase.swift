@@ -12,6 +12,9 @@ package final class StateDatabase {
     private var loggedPageCount: Int?
     private var connection: OpaquePointer?
     private var statements: [String: StateStatement] = [:]
+    package var showsTest: ShowsFunction.Test?
+    /// Why a function of this program has ended the statement that called it.
+    var functionFailure: StorageError?
 
     static let writeAheadSuffix = "-wal"
 
@@ -83,6 +86,7 @@ package final class StateDatabase {
         // A checkpoint waits for the short reads that are under way.
         sqlite3_busy_timeout(connection, .max)
         try check(OwnsFunction.add(to: connection))
+        try check(ShowsFunction.add(to: connection, of: self))
     }
 
     /// SQLite reads a name that begins with "file:" as a URI, and ":memory:" as no file at all.
@@ -303,7 +307,7 @@ package final class StateDatabase {
     }
 
     private func refused(_ result: Int32) -> StorageError {
-        if let failure = vfs.takeFailure() { return failure }
+        if let failure = functionFailure.take() ?? vfs.takeFailure() { return failure }
         let reason = connection.map { String(cString: sqlite3_errmsg($0)) } ?? "error \(result)"
         switch result & 0xFF {
         case SQLITE_CORRUPT, SQLITE_NOTADB: return .damaged(file: path, offset: 0, reason: reason)

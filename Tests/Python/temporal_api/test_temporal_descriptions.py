@@ -97,3 +97,30 @@ def test_events_have_the_id_that_describes_the_namespace(player):
     player.run(command("start_child_workflow_execution", workflow_id=player.name + "-child", workflow_type={"name": "Child"}))
     initiated = player.history().history.events[4].start_child_workflow_execution_initiated_event_attributes
     assert initiated.namespace_id == player.call("DescribeNamespace").namespace_info.id != ""
+
+
+def test_filters_find_the_builds_and_the_pauses_that_descriptions_show(player):
+    def matches(*filters):
+        return [player.call("CountWorkflowExecutions", query=f"WorkflowId = '{player.name}' AND {text}").count for text in filters]
+
+    paused = "TemporalPauseInfo = 'property:activityType=Pack'"
+    player.start()
+    assert matches("BuildIds IS NULL", "BuildIds != 'unversioned'", "BuildIds = ''", paused) == [1, 1, 0, 0]
+    player.complete(player.task(), player.schedule("a"))
+    assert matches("BuildIds = 'unversioned:build'", "BuildIds IN ('x', 'unversioned')", "BuildIds = 'build'", "BuildIds IS NULL") == [1, 1, 0, 0]
+    player.call("PauseActivity", execution=player.execution, id="a")
+    assert [run.execution.workflow_id for run in player.call("ListWorkflowExecutions", query=paused).executions].count(player.name) == 1
+    player.call("UnpauseActivity", execution=player.execution, type="Pack")
+    assert matches(paused, "TemporalPauseInfo IS NOT NULL") == [0, 0]
+
+
+def test_a_stack_trace_as_the_reason_stops_work(player):
+    reason, name = "a line of a stack trace\n" * 1_000, player.name
+    activity = {"activity_type": {"name": "charge"}, "task_queue": player.queue, "start_to_close_timeout": {"seconds": 60}}
+    for verb in ("RequestCancel", "Terminate"):
+        player.call("StartActivityExecution", activity_id=verb + name, **activity)
+        player.call(f"{verb}ActivityExecution", activity_id=verb + name, reason=reason)
+    assert player.call("DescribeActivityExecution", activity_id="RequestCancel" + name).info.canceled_reason == reason[:4_000]
+    absent = [{"workflow_id": f"absent-{number}"} for number in range(9)]
+    player.call("StartBatchOperation", job_id=name, reason=reason, executions=absent, max_operations_per_second=0.001, termination_operation={})
+    player.call("StopBatchOperation", job_id=name, reason=reason)

@@ -49,6 +49,7 @@ package struct OperationCommand: NamedCommand {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let page = try await client.call(
                 Temporal.ListNexusOperationExecutionsRequest(namespace: scope.name, pageSize: limit, query: query))
+            await client.warnOfUnknownNames(in: query, of: .operations, scope.name)
             let open = page.operations.filter { $0.closeTime == nil }.map(\.runID)
             let waits = await client.waits(ofRuns: open, in: scope.namespace)
             let views = page.operations.map { OperationView($0, waits) }

@@ -111,6 +111,7 @@ package struct ActivityCommand: NamedCommand {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let page = try await client.call(
                 Temporal.ListActivityExecutionsRequest(namespace: scope.name, pageSize: limit, query: query))
+            await client.warnOfUnknownNames(in: query, of: .activities, scope.name)
             let open = page.executions.filter { $0.closeTime == nil }.map(\.runID)
             let waits = await client.waits(ofRuns: open, in: scope.namespace)
             let views = page.executions.map { ActivityView($0, waits) }
@@ -134,6 +135,7 @@ package struct ActivityCommand: NamedCommand {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let answer = try await client.call(
                 Temporal.CountActivityExecutionsRequest(namespace: scope.name, query: query))
+            await client.warnOfUnknownNames(in: query, of: .activities, scope.name)
             CountView(answer.count, groups: answer.groups.map { ($0.groupValues, $0.count) }).show(options.output)
         }
     }

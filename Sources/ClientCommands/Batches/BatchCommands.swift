@@ -1,6 +1,7 @@
 import RaftoralArguments
 import RaftoralBase
 import RaftoralOperatorMessages
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 /// `raftoral batch …`, by the calls of Temporal's API.
@@ -61,14 +62,30 @@ package struct BatchCommand: NamedCommand {
 }
 
 extension ClusterClient {
+    /// Without an answer the job may run all the same, and a repetition under a new id would act on its runs again.
+    func start(job: String, _ request: some MethodRequest) async throws(ClientFailure) {
+        do { try await write(request) } catch {
+            guard error.mayPass || error.isTimeout else { throw error }
+            throw error.adding(
+                "The job may have started. To start no second one, repeat the command with --job \(job.shellQuoted).")
+        }
+    }
+
     func show(job: String, in scope: NamespaceOption, waits: Bool) async throws(ClientFailure) {
         let request = Temporal.DescribeBatchOperationRequest(namespace: scope.name, jobID: job)
-        var view = JobView(try await call(request))
+        func describe() async throws(ClientFailure) -> JobView {
+            do { return JobView(try await call(request)) } catch {
+                guard error.exit == .unavailable else { throw error }
+                let command = shellCommand("batch describe" + typedConnectionFlags(), in: scope.name, about: job)
+                throw error.adding("This does not stop the job. To see its progress: \(command)")
+            }
+        }
+        var view = try await describe()
         for round in 0... {
             guard waits, view.state == "running" else { break }
             if round % 10 == 0 { Console.error(view.line.escapingControls()) }
             await pause(.milliseconds(200))
-            view = JobView(try await call(request))
+            view = try await describe()
         }
         report(view, view.line)
         guard waits, view.state == "failed" || view.failed > 0 else { return }

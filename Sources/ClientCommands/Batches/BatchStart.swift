@@ -33,6 +33,11 @@ extension BatchCommand {
         @Option(help: "The reason, which is stored with the job. Required with --yes.") var reason: String = ""
         @Flag(help: "Show what the job would do, and change nothing.") var dryRun = false
         @Flag("--yes -y", help: "Confirm the job. Without it, nothing is changed.") var yes = false
+        @Option(
+            help: Help(
+                "Start the job only if the same runs match as in the preview that showed this code.", valueName: "code")
+        )
+        var expect: String?
         @Flag(help: "Show the progress until the job has ended.") var wait = false
         @Option(help: "Runs per second. (default: 500)", transform: Spelling.rate) var rate: Float?
         @Option(help: "An id for the job. Repeating it starts no second job.") var job: String?
@@ -49,6 +54,7 @@ extension BatchCommand {
 
         func validate() throws {
             guard query.isEmpty != id.isEmpty else { throw UsageError("Give either --query or --id.") }
+            if expect != nil, query.isEmpty { throw UsageError("Use --expect only with --query.") }
             if yes, !dryRun, reason.isEmpty { throw UsageError("Missing expected argument '--reason <reason>'") }
             if action == .signal, signal.isEmpty { throw UsageError("The action 'signal' needs --signal.") }
             // An unset shell variable must not widen the job to all activities.
@@ -73,10 +79,12 @@ extension BatchCommand {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             guard yes, !dryRun else { return try await preview(client) }
             let job = job ?? UUID().uuidString.lowercased()
+            let binding = try await binding(client)
             if let operation = try operation() {
-                try await client.write(
+                try await client.start(
+                    job: job,
                     Temporal.StartBatchOperationRequest(
-                        namespace: scope.name, visibilityQuery: query, jobID: job, reason: reason,
+                        namespace: scope.name, visibilityQuery: query + binding, jobID: job, reason: reason,
                         executions: id.map { .init(workflowID: $0) }, maxOperationsPerSecond: rate ?? 0,
                         operation: operation))
             } else if action.isRepair {
@@ -87,16 +95,20 @@ extension BatchCommand {
                     throw ClientFailure(
                         "None of the runs can be retried, so no job was started. --dry-run shows the reasons.")
                 }
-                try await client.write(
+                try await client.start(
+                    job: job,
                     StartBatchRepairRequest(
-                        namespace: scope.name, query: plan.query, allowsRepeats: repair.allowRepeats, jobID: job,
+                        namespace: scope.name, query: plan.query + binding, allowsRepeats: repair.allowRepeats,
+                        jobID: job,
                         reason: reason,
                         identity: "raftoral", runsPerSecond: Double(rate ?? 0), decidesAgain: repair.decideAgain,
                         steps: repair.step))
             } else {
-                try await client.write(
+                try await client.start(
+                    job: job,
                     StartBatchPauseRequest(
-                        namespace: scope.name, query: try await filter(client), activityType: activityType ?? "",
+                        namespace: scope.name, query: try await filter(client) + binding,
+                        activityType: activityType ?? "",
                         jobID: job,
                         reason: reason, identity: "raftoral", runsPerSecond: Double(rate ?? 0)))
             }
@@ -105,20 +117,35 @@ extension BatchCommand {
 
         private func preview(_ client: ClusterClient) async throws(ClientFailure) {
             let count: Int64
+            let runs = try await selectRuns(client)
+            let code: String? = runs.flatMap { $0.count == 0 || $0.digest.isEmpty ? nil : $0.digest }
             if action.isRepair {
                 let plan = try await planRepair(client)
-                if options.output == .json { Console.json(plan) } else { plan.lines.forEach(Console.show) }
+                if options.output == .json {
+                    Console.json(BoundPreview(view: plan, expect: code))
+                } else {
+                    plan.lines.forEach(Console.show)
+                }
                 count = Int64(clamping: plan.count)
             } else {
-                count = id.isEmpty ? try await matchCount(client) : Int64(Set(id).count)
-                if dryRun, options.output == .json { Console.json(["count": count]) }
+                if let runs {
+                    count = Int64(clamping: runs.count)
+                } else {
+                    count = id.isEmpty ? try await matchCount(client) : Int64(Set(id).count)
+                }
+                if dryRun, options.output == .json {
+                    Console.json(BoundPreview(view: RunCountView(count: count), expect: code))
+                }
             }
             let noun = action == .resetToFirstTask || action == .resetToLastTask ? "workflow" : "run"
             let sentence = "\(count) \(noun)\(count == 1 ? " matches" : "s match"), and nothing was done."
+            let hint = code.map { "With --expect \($0), the job starts only if the same runs match." }
             guard dryRun else {
-                throw ClientFailure("\(sentence) Confirm the job with --yes\(reason.isEmpty ? " and --reason" : "").")
+                let failure = ClientFailure(
+                    "\(sentence) Confirm the job with --yes\(reason.isEmpty ? " and --reason" : "").")
+                throw hint.map(failure.adding) ?? failure
             }
-            if options.output == .table { Console.out(sentence) }
+            if options.output == .table { [sentence, hint].compactMap { $0 }.forEach(Console.out) }
         }
 
         private func planRepair(_ client: ClusterClient) async throws(ClientFailure) -> BatchPlanView {
@@ -172,7 +199,7 @@ extension BatchCommand {
             }
         }
 
-        /// Counts what the job would act on.
+        /// Counts what the job would act on, with a node of an earlier release.
         private func matchCount(_ client: ClusterClient) async throws(ClientFailure) -> Int64 {
             // First, so that a mistake is reported for the filter as it was typed.
             let all = try await count(query, client)

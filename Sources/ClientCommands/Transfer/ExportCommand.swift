@@ -44,6 +44,7 @@ package struct ExportCommand: ClientCommand {
     }
 
     package func run(_ client: ClusterClient) async throws(ClientFailure) {
+        await client.warnOfUnknownNames(in: query, namespace.name)
         let report = try await client.transfer { context -> ExportReport in
             let export = RunExport(
                 from: client.target(namespace: namespace.name, context), query: query, context: context)

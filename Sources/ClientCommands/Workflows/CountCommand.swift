@@ -17,6 +17,7 @@ extension WorkflowCommands {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let answer = try await client.call(
                 Temporal.CountWorkflowExecutionsRequest(namespace: scope.name, query: query))
+            await client.warnOfUnknownNames(in: query, scope.name)
             CountView(answer.count, groups: answer.groups.map { ($0.groupValues, $0.count) }).show(options.output)
         }
     }

@@ -25,6 +25,7 @@ extension WorkflowCommands {
                 ListWorkflowsRequest(
                     type: type, status: status?.status, pageSize: limit, pageToken: page, namespace: scope.namespace,
                     query: try await filter(client)))
+            await client.warnOfUnknownNames(in: query, scope.name)
             let waits = await client.waits(of: answer.workflows, in: scope.namespace)
             let failures = await client.failures(of: answer.workflows, in: scope.namespace)
             if options.output == .json {

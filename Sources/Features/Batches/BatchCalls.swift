@@ -1,5 +1,6 @@
 import RaftoralEngine
 import RaftoralEngineMessages
+import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralRouter
 import RaftoralStorage
@@ -12,11 +13,14 @@ struct BatchCalls {
     /// The request that starts a batch job, with its list of workflows and its payloads.
     static let requestByteCountMax = 1 << 20
 
+    var selectedCountMax: Int { workflows.engine.rules.jobsFollowWorkflows ? BatchSelection.runCountMax : 0 }
+
     func register(on router: Router) {
         router.serve(startBatchOperation)
         router.serve(stopBatchOperation)
         router.serve(describeBatchOperation)
         router.serve(listBatchOperations)
+        router.serve(selectBatchRuns, merging: Self.sum)
         router.serve(BatchParts(workflows: workflows).syncBatchPart)
     }
 
@@ -25,7 +29,12 @@ struct BatchCalls {
     }
 
     /// All calls that start a job have an empty answer.
-    func start(_ asked: Temporal.StartBatchOperationRequest, _ variant: BatchVariant?, for call: any ServiceCall) {
+    func start(_ given: Temporal.StartBatchOperationRequest, _ variant: BatchVariant?, for call: any ServiceCall) {
+        let parsed = Result { () throws(FilterProblem) in try BoundFilter(given.visibilityQuery) }
+        guard let bound = call.accept(parsed) else { return }
+        // A repeated call may come with a newer preview, so the selection is no part of the fingerprint.
+        var asked = given.withShortReason
+        asked.visibilityQuery = bound.query
         let (name, bytes) = (asked.namespaceName, asked.encoded() + (variant?.encoded() ?? []))
         let limits = workflows.engine.namespaces.limits(of: name)
         guard call.accept(unless: asked.problem(byteCount: bytes.count)),
@@ -37,8 +46,23 @@ struct BatchCalls {
         request.executions.removeAll { !known.insert($0.encoded()).inserted }
         request.targetExecutions = []
         var start = ExecutionCommand.StartBatch(request: request, fingerprint: bytes.fingerprint, variant: variant)
-        if let range = workflows.engine.namespaces[name]?.range, !range.isWhole { start.part = .init(hashRange: range) }
-        select(for: start, in: name, for: call) { propose($0, in: name, for: call) }
+        let namespace = workflows.engine.namespaces[name]
+        if let range = namespace?.range, !range.isWhole { start.part = .init(hashRange: range) }
+        guard request.executions.isEmpty else {
+            guard call.accept(unless: bound.confirmed.isEmpty ? nil : "WITHIN needs a filter before it") else { return }
+            return select(for: start, in: name, for: call) { propose($0, in: name, for: call) }
+        }
+        // The job may have deleted the last run that had one of its attributes, which must not fail a repeated call.
+        if let namespace, workflows.engine[Batches.self]?.job(request.jobID, in: namespace.number) != nil {
+            return propose(start, in: name, for: call)
+        }
+        guard bound.confirmed.isEmpty || BoundFilter.isPossible(in: namespace?.range ?? .whole, workflows.engine.rules)
+        else { return call.fail(.invalidArgument, BoundFilter.levelProblem.message) }
+        start.confirmed = bound.confirmed
+        VisibilityCalls(workflows: workflows, kind: request.runKind).filter(ofJob: bound.query, in: name, for: call) {
+            [start] _ in
+            select(for: start, in: name, for: call) { propose($0, in: name, for: call) }
+        }
     }
 
     /// Completes the command with the runs that the job has in this group.
@@ -54,14 +78,19 @@ struct BatchCalls {
         }
         let lists = VisibilityCalls(workflows: workflows, kind: request.runKind)
         guard let filter = lists.filter(request.visibilityQuery, call) else { return }
-        let countMax = workflows.engine.rules.jobsFollowWorkflows ? BatchSelection.runCountMax : 0
+        let countMax = selectedCountMax
         // The job is for the runs that exist now.
-        lists.search(filter, in: name, for: call) { search, condition throws(StorageError) in
+        lists.search(filter, in: name, for: call) {
+            search, condition throws(StorageError) -> Result<ExecutionCommand.StartBatch, FilterProblem> in
             var start = start
-            try start.select(condition, search, countMax: countMax)
-            return start
-        } completion: {
-            completion($0)
+            guard let problem = try start.select(condition, search, countMax: countMax) else { return .success(start) }
+            guard start.part?.hashRange.isHome == false else { return .failure(problem) }
+            // The job has begun at the home, whose description reports this.
+            start.part?.failure = "group \(search.scope.group) has left its workflows alone: \(problem.reason)"
+            start.selection = nil
+            return .success(start)
+        } completion: { result in
+            if let start = call.accept(result) { completion(start) }
         }
     }
 

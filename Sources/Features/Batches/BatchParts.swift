@@ -41,6 +41,7 @@ struct BatchParts {
         brief.openMilliseconds = running.filter { $0.namespace == job.namespace }.map(\.startedMilliseconds)
         var whole = brief
         (whole.request, whole.variant, whole.fingerprint) = (job.request, job.variant, job.fingerprint)
+        whole.confirmed = job.confirmed
         let timeout = workflows.node.limits.node.listMillisecondsMax + Self.progressWaitMillisecondsMax
         workflows.router?.surveyShards(of: name, keepsTime: true, timeout: .milliseconds(timeout)) { first in
             let start = first > 0 && job.part?.failure == "" && starts(first) ? whole : brief

@@ -156,7 +156,7 @@ package final class Batches: Feature, JobKeeper {
                 state: .running, startedMilliseconds: milliseconds, totalCount: start.totalCount,
                 position: start.position, selection: engine.rules.jobsFollowWorkflows ? start.selection : nil,
                 principal: engine.entryPrincipal, variant: engine.rules.hasRepairs ? start.variant : nil,
-                part: start.part))
+                part: start.part, confirmed: engine.rules.keepsConfirmedRuns ? start.confirmed : []))
         changed.insert(engine.entryIndex)
     }
 
@@ -181,6 +181,7 @@ package final class Batches: Feature, JobKeeper {
         var job = running.remove(at: place)
         job.state = (job.part?.failure ?? end.problem).isEmpty ? .completed : .failed
         job.closedMilliseconds = milliseconds
+        job.confirmed = []
         job.request = .init(
             visibilityQuery: Self.shortened(job.request.visibilityQuery), jobID: end.jobID,
             reason: Self.shortened(job.request.reason), operation: job.request.operation?.withoutContent)

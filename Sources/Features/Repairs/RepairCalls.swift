@@ -100,10 +100,9 @@ struct RepairCalls {
 
     func planBatchRepair(_ call: any ServiceCall, _ request: PlanBatchRepairRequest) {
         let lists = VisibilityCalls(workflows: workflows)
-        guard call.accept(unless: request.options.problem), let filter = lists.filter(request.query, call) else {
-            return
-        }
-        lists.search(filter, in: request.namespaceName, for: call) { search, condition throws(StorageError) in
+        guard call.accept(unless: request.options.problem) else { return }
+        lists.search(forJob: request.query, in: request.namespaceName, for: call) {
+            search, condition throws(StorageError) in
             try Self.preview(search, condition.withoutSuccessors, request.options)
         } completion: { preview in
             complete(preview, session(in: request.namespaceName, for: call, request.options))

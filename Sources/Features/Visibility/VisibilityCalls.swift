@@ -27,6 +27,7 @@ struct VisibilityCalls {
         for type in Self.temporalLists { serve(type, on: router) }
         router.serve(listShard)
         router.serve(countWorkflowExecutions, merging: Self.sum)
+        router.serve(checkFilter, merging: Self.intersection)
         router.serve(getSearchAttributes)
         router.serve(listSearchAttributes)
         router.serve(addSearchAttributes)

@@ -33,8 +33,14 @@ export class Lookup {
   }
 }
 
-/** @param {string} query @param {string} namespace */
-export const countRuns = (query, namespace) => new Lookup(() => call("CountWorkflowExecutions", { namespace, query }, { seconds: 70 }));
+/** @param {string} query @param {string} namespace @param {Requests["SelectBatchRuns"]["reach"]} [reach] */
+export const selectRuns = (query, namespace, reach) => call("SelectBatchRuns", { namespace, query, reach }, { seconds: 70 });
+
+/**
+ * The filter for a job that takes no other runs than the dialog has counted.
+ * @param {string} query @param {Calls["SelectBatchRuns"]} [runs]
+ */
+export const within = (query, runs) => `${query} WITHIN '${runs?.selection ?? ""}'`;
 
 /** @param {string} runs such as "3 workflows" @param {string} namespace */
 export const scope = (runs, namespace) => h("p", h("strong", `This acts on ${runs}.`),

@@ -1,15 +1,13 @@
 // What users do to many workflows: batch jobs.
 import { EFFECTS, identity, INPUT, REASON } from "./actions.js";
 import { optionForm } from "./activity-options.js";
-import { countRuns, openJob, scope } from "./batch-dialog.js";
+import { Lookup, openJob, scope, selectRuns, within } from "./batch-dialog.js";
 import { command, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
-import { and, int, plural } from "./format.js";
+import { int, plural } from "./format.js";
 import { splitArguments, toPayloads } from "./payloads.js";
 import { resetMany } from "./reset.js";
 import { route } from "./visit.js";
-
-export const RUNNING = "ExecutionStatus IN ('Running', 'Paused')";
 
 /** @param {Values} values @returns {Pick<Temporal.batch.BatchOperationUnpauseActivities, "identity" | "type" | "matchAll">} */
 const activities = ({ type }) => (type ? { identity, type } : { identity, matchAll: true });
@@ -78,7 +76,7 @@ export function bulk(verb, filter, { namespace = route().namespace, activityType
   const query = filter || "WorkflowId IS NOT NULL";
   if (verb === "Reset") return resetMany(query, namespace);
   const { title, text, word, fields = [], flags, operation } = KINDS[verb];
-  const counts = countRuns(and(query, RUNNING), namespace);
+  const counts = new Lookup(() => selectRuns(query, namespace));
   const total = () => int(counts.get({}).answer?.count);
   /** @type {Field} */
   const typeField = { name: "type", label: "Activity type", value: activityType, hint: "All types", isOptional: true };
@@ -90,11 +88,13 @@ export function bulk(verb, filter, { namespace = route().namespace, activityType
     preview: () => counts.get({}).status ?? h("div.plan", scope(plural(total(), "running workflow"), namespace)),
     isReady: () => total() > 0,
     command: (values) => command("raftoral batch start",
-      { query, "activity-type": values.type, ...flags?.(values), reason: values.reason, yes: true, namespace }, word),
+      { query, "activity-type": values.type, ...flags?.(values), reason: values.reason, expect: counts.get({}).answer?.digest,
+        yes: true, namespace }, word),
     async perform(values, jobId) {
       const { reason, type } = values;
-      if (operation) await send("StartBatchOperation", { namespace, jobId, visibilityQuery: query, reason, ...operation(values) });
-      else await send("StartBatchPause", { namespace, jobId, query, reason, activityType: type, identity });
+      const bound = within(query, counts.get({}).answer);
+      if (operation) await send("StartBatchOperation", { namespace, jobId, visibilityQuery: bound, reason, ...operation(values) });
+      else await send("StartBatchPause", { namespace, jobId, query: bound, reason, activityType: type, identity });
       return openJob(jobId, namespace);
     },
   });

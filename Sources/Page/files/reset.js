@@ -1,10 +1,10 @@
 // Resets of one run and of many. The server proposes the point: just before the fault of each run.
 import { identity, REASON, runCommand, shortId } from "./actions.js";
 import { asCallError, call } from "./api.js";
-import { countRuns, Lookup, openJob, scope } from "./batch-dialog.js";
+import { Lookup, openJob, scope, selectRuns, within } from "./batch-dialog.js";
 import { closeDialog, command, openAction, send, showDialog } from "./dialog.js";
 import { find, h } from "./dom.js";
-import { and, clip, count, int, plural } from "./format.js";
+import { clip, count, int, plural } from "./format.js";
 import { button, facts, id, muted } from "./parts.js";
 import { route, runHref } from "./visit.js";
 
@@ -144,9 +144,16 @@ function batchPreview({ plans = [], ...batch }, namespace) {
 
 /** @param {string} query @param {string} namespace @param {boolean} isRetry the runs are a group of failed ones */
 export function resetMany(query, namespace, isRetry = false) {
-  const plans = new Lookup(({ repeats }) =>
-    call("PlanBatchRepair", { namespace, query, allowsRepeats: Boolean(repeats) }, { seconds: 70 }));
-  const counts = countRuns(and(query, "RaftoralHasSuccessor = false"), namespace);
+  const select = () => selectRuns(query, namespace, "BATCH_REACH_NEWEST");
+  /** @type {Record<string, Calls["SelectBatchRuns"]>} */
+  const planned = {};
+  const plans = new Lookup(async ({ repeats }) => {
+    // The selection comes first, so that the plan covers all its runs.
+    planned[repeats] = await select();
+    return call("PlanBatchRepair", { namespace, query, allowsRepeats: Boolean(repeats) }, { seconds: 70 });
+  });
+  const counts = new Lookup(select);
+  const selected = (/** @type {Values} */ { point, repeats }) => (point === "repair" ? planned[repeats] : counts.get({}).answer);
   function mayNeedRepeats() {
     const { answer } = plans.get({ repeats: "" });
     return int(answer?.count) > int(answer?.plans?.length) || Boolean(answer?.plans?.some((plan) => plan.needsRepeats));
@@ -176,13 +183,15 @@ export function resetMany(query, namespace, isRetry = false) {
     },
     isReady: () => isReady,
     command: ({ point, repeats, reason }) => command("raftoral batch start",
-      { query, "allow-repeats": point === "repair" && Boolean(repeats), reason, yes: true, namespace },
+      { query, "allow-repeats": point === "repair" && Boolean(repeats), reason, expect: selected({ point, repeats })?.digest,
+        yes: true, namespace },
       point === "repair" ? "retry" : `reset-to-${point}-task`),
     async perform({ point, repeats, reason }, jobId) {
+      const bound = within(query, selected({ point, repeats }));
       if (point === "repair") {
-        await send("StartBatchRepair", { namespace, query, allowsRepeats: Boolean(repeats), jobId, reason, identity });
+        await send("StartBatchRepair", { namespace, query: bound, allowsRepeats: Boolean(repeats), jobId, reason, identity });
       } else {
-        await send("StartBatchOperation", { namespace, visibilityQuery: query, jobId, reason,
+        await send("StartBatchOperation", { namespace, visibilityQuery: bound, jobId, reason,
           resetOperation: { identity, options: point === "first" ? { firstWorkflowTask: {} } : { lastWorkflowTask: {} } } });
       }
       return openJob(jobId, namespace);

@@ -4,35 +4,18 @@ import json
 
 import grpc
 import pytest
-from temporalio.api.enums.v1 import BatchOperationState
 
 from support.many_runs import LoadedNode
 from support.nodes import leader_and_followers
-from support.temporal_player import Player, Refusal, command, payloads
+from support.temporal_player import Player, command
+from workflow_features.jobs import SIGNAL, ended_job, run_job, start_job
 
 ALL = "WorkflowId STARTS_WITH 'run-'"
-SIGNAL = {"signal_operation": {"signal": "note", "input": payloads("all")}}
 
 
 @pytest.fixture
 def loaded(processes):
     return LoadedNode(processes)
-
-
-def start_job(player, job, **fields):
-    return player.attempt("StartBatchOperation", job_id=job, reason="test", **fields)
-
-
-def ended_job(player, job):
-    running = BatchOperationState.BATCH_OPERATION_STATE_RUNNING
-    found = player.until(lambda found: found.state != running, "DescribeBatchOperation", job_id=job)
-    state = BatchOperationState.Name(found.state).rpartition("_")[2]
-    return state, found.total_operation_count, found.complete_operation_count, found.failure_operation_count
-
-
-def run_job(player, job, **fields):
-    assert not isinstance(outcome := start_job(player, job, **fields), Refusal), outcome
-    return ended_job(player, job)
 
 
 def test_each_kind_of_job_acts_on_the_runs_of_its_filter(loaded):

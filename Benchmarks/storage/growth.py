@@ -204,7 +204,7 @@ class Growth:
     def retention(self) -> None:
         seconds, retention = self.scaled(1_800), self.scaled(120)
         with self.node("--min-retention", "1s") as node:
-            node.command("namespace", "update", "default", "--retention", f"{retention}s")
+            node.command("namespace", "update", "default", "--retention", f"{retention}s", "--yes")
             early: list[int] = []
             timer = threading.Timer(seconds / 3, lambda: early.append(node.byte_count()))
             timer.start()

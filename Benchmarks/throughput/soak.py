@@ -35,7 +35,7 @@ def soak(folder: pathlib.Path, minute_count: int, scale: float) -> list[dict[str
     require_disk(folder, FREE_GIBIBYTES_MIN)
     generator, minutes = build_load(folder), []
     with Node(PROGRAMS / "raftoral", folder / "node", "--bootstrap", "--min-retention", "1s") as node:
-        node.command("namespace", "update", "default", "--retention", f"{round(120 * scale)}s")
+        node.command("namespace", "update", "default", "--retention", f"{round(120 * scale)}s", "--yes")
         for number in range(1, minute_count + 1):
             minutes.append(measure_minute(generator, node, 60 * scale))
             figures = [f"{minutes[-1][key]:8,.1f} {title}" for key, title in TITLES.items()]

@@ -78,7 +78,7 @@ def make_mistakes(loaded):
     loaded.command("variable", "delete", ESCAPE)
     loaded.command("workflow", "cancel", "run-0")
     loaded.command("workflow", "terminate", "run-1")
-    loaded.command("namespace", "update", "default", "--retention", "1s")
+    loaded.command("namespace", "update", "default", "--retention", "1s", "--yes")
     loaded.command("namespace", "create", "old")
     loaded.command("namespace", "deprecate", "old")
     loaded.command("namespace", "delete", "shop", "--yes")

@@ -191,5 +191,8 @@ def test_a_shorter_retention_counts_its_runs_asks_on_a_terminal_and_frees_their_
     assert on_terminal(asked, b"yes\n", "--retention", "1s")[0] == 0
     wait_for("the namespace has space", lambda: not is_refused(asked.try_start("new")))
     assert "2 ended runs deleted" in on_terminal(sure, b"", "--retention", "1s", "--yes")[1]
-    assert json.loads(script.command("update", "--retention", "1s", "--output", "json"))["expiredRuns"] == 2
+    for output in ("table", "json"):
+        assert "deletes 2 ended runs" in script.command("update", "--retention", "1s", "--output", output, code=1)
+    assert script.described()["retention"] != "1s"
+    assert json.loads(script.command("update", "--retention", "1s", "--output", "json", "--yes"))["expiredRuns"] == 2
     wait_for("the bytes are free", lambda: script.usage().stored_byte_count == script.info().history_size_bytes)

@@ -35,7 +35,7 @@ def test_only_ended_runs_of_that_namespace_expire(loaded):
     again = loaded.player.start_request(workflow_id="run-0", **ONLY_ONCE)
     assert loaded.player.attempt("StartWorkflowExecution", **again).code == grpc.StatusCode.ALREADY_EXISTS
 
-    loaded.command("namespace", "update", "default", "--retention", "1s")
+    loaded.command("namespace", "update", "default", "--retention", "1s", "--yes")
     wait_for("the ended runs have expired", lambda: loaded.count() == 1)
     loaded.command("namespace", "update", "default", "--retention", "forever")
     loaded.restart()
@@ -54,7 +54,7 @@ def test_the_disk_space_comes_back(loaded, how):
     wait_for("the store has the runs", lambda: loaded.store_byte_count > 8_000_000)
     full = loaded.store_byte_count
     if how == "retention":
-        loaded.command("namespace", "update", "large", "--retention", "1s")
+        loaded.command("namespace", "update", "large", "--retention", "1s", "--yes")
     elif how == "runs":
         loaded.each(
             "DeleteWorkflowExecution", [{"namespace": "large", "workflow_execution": {"workflow_id": name}} for name in inputs]
@@ -93,7 +93,7 @@ def test_a_node_that_was_down_deletes_the_same_runs(loaded, processes):
     loaded.complete(loaded.tasks(15), FINISH)
     others[1].end()
     leader_and_followers([loaded.node, others[0]])
-    loaded.command("namespace", "update", "default", "--retention", "1s")
+    loaded.command("namespace", "update", "default", "--retention", "1s", "--yes")
     wait_for("the ended runs have expired", lambda: loaded.count() == 5)
     others[1] = processes.node(port=others[1].port).wait_until_running()
     check_digests([loaded.node, *others])

@@ -27,8 +27,20 @@ package struct ClientFailure: Error {
     /// Nil unless a call has failed.
     var code: GRPCCode?
 
+    /// What begins the line of a hint.
+    static let hintMark = "\n  • "
+
+    /// Only hints begin new lines. Any other line break has come with a name or a message, and is escaped.
     package init(_ text: String, _ exit: ClientExit = .failed) {
-        self.text = text
+        let lines = text.unicodeScalars.split(separator: "\n", omittingEmptySubsequences: false).map { String($0) }
+        self.text = lines.dropFirst().reduce(lines.first ?? "") { text, line in
+            text + (line.utf8.starts(with: Self.hintMark.utf8.dropFirst()) ? "\n" : "\\n") + line
+        }
+        self.exit = exit
+    }
+
+    init(lines: [String], _ exit: ClientExit = .failed) {
+        text = lines.map { $0.escapingControls() }.joined(separator: "\n")
         self.exit = exit
     }
 
@@ -90,7 +102,7 @@ package struct ClientFailure: Error {
         code = status.code
         isTimeout = status.code == .deadlineExceeded
         mayPass = status.code == .unavailable
-        text = "\(status.message.isEmpty ? "\(status.code)" : status.message)\(hint)"
+        text = "\(status.message.isEmpty ? "\(status.code)" : status.message.escapingControls())\(hint)"
     }
 
     private static let aboutTLS =

@@ -98,8 +98,8 @@ package final class LocalCluster {
         if let hasFailed = node.takeFailed() {
             guard !hasFailed else {
                 let log = String(decoding: FileManager.default.contents(atPath: node.logPath) ?? Data(), as: UTF8.self)
-                let end = log.split(separator: "\n").suffix(10).joined(separator: "\n")
-                throw ClientFailure("the node at \(node.address) has failed:\n\(end)")
+                let end = log.split(separator: "\n").suffix(10).map { String($0) }
+                throw ClientFailure(lines: ["the node at \(node.address) has failed:"] + end)
             }
             Console.out("✗ \(node.address) is down, and starts again in \(Self.restartSeconds) s")
             restarts[node.address] = now + .seconds(Self.restartSeconds)

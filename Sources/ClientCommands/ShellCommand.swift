@@ -36,7 +36,7 @@ extension ClientFailure {
     /// Appends a line that says what to do.
     func adding(_ hint: String) -> ClientFailure {
         var failure = self
-        failure.text += "\n  • \(hint)"
+        failure.text += Self.hintMark + hint.escapingControls()
         return failure
     }
 }

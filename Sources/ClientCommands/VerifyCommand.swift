@@ -50,7 +50,7 @@ extension ClusterCommands {
             }
             guard !faults.isEmpty else { return }
             let advice = "  • See 'Shards that do not fit' in docs/operating/recovery.md."
-            throw ClientFailure((faults + [advice]).joined(separator: "\n"))
+            throw ClientFailure(lines: faults + [advice])
         }
 
         /// Only a node of the group can propose to it.
@@ -144,9 +144,9 @@ extension ClusterCommands {
             if found.differenceCount > 0 {
                 let verdict = "the replicas differ in \(found.differenceCount) of their runs and tables"
                 let advice = "  • Make a backup from each side, then replace the nodes of the minority."
-                throw ClientFailure(([verdict, advice] + missing).joined(separator: "\n"))
+                throw ClientFailure(lines: [verdict, advice] + missing)
             }
-            guard missing.isEmpty else { throw ClientFailure(missing.joined(separator: "\n"), .unavailable) }
+            guard missing.isEmpty else { throw ClientFailure(lines: missing, .unavailable) }
         }
     }
 }

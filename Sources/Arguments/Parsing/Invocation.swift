@@ -39,7 +39,7 @@ package struct Invocation {
     private init(_ selection: CommandSelection, _ assignments: [Assignment]) {
         syntax = selection.syntax
         givenNames = assignments.map(\.parameter.name)
-        mistakes = selection.misuses.map { Mistake(text: $0) }
+        mistakes = selection.misuses.map { Mistake(text: $0.escapingControls()) }
         for assignment in assignments {
             do { try assignment.parameter.read(assignment.text) } catch {
                 let flag = assignment.parameter.synopsis(assignment.spelling)
@@ -49,7 +49,7 @@ package struct Invocation {
             }
         }
         guard let request = selection.request else {
-            mistakes += selection.leftovers.map { Mistake(text: $0) }
+            mistakes += selection.leftovers.map { Mistake(text: $0.escapingControls()) }
             return
         }
         guard mistakes.isEmpty else { return }

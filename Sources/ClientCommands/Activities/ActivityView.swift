@@ -92,7 +92,7 @@ extension ClusterClient {
             Console.data(Array(payloadText(result.payload).utf8))
         }
         if let failure = view.failure {
-            throw ClientFailure("\(id): \(view.status)\(failure.isEmpty ? "" : ": \(failure)")")
+            throw ClientFailure(lines: ["\(id): \(view.status)\(failure.isEmpty ? "" : ": \(failure)")"])
         }
     }
 }

@@ -89,7 +89,7 @@ extension ClusterClient {
         }
         report(view, view.line)
         guard waits, view.state == "failed" || view.failed > 0 else { return }
-        let failure = ClientFailure("The batch job has not acted on all runs: \(view.reason)")
+        let failure = ClientFailure(lines: ["The batch job has not acted on all runs: \(view.reason)"])
         throw view.action == "reset"
             ? failure.adding("'raftoral batch start retry --dry-run' shows why runs are skipped.") : failure
     }

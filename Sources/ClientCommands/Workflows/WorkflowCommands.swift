@@ -37,7 +37,7 @@ extension ClusterClient {
         }
         guard answer.status == .completed else {
             let failure = ClientFailure(
-                "\(workflow): \(answer.status)\(answer.failure.isEmpty ? "" : ": \(answer.failure)")")
+                lines: ["\(workflow): \(answer.status)\(answer.failure.isEmpty ? "" : ": \(answer.failure)")"])
             // The outermost message of an SDK is only "Activity task failed".
             guard let ended = try? await describe(run?.id.description, of: workflow, in: namespace).summary,
                 !ended.isSwift,

@@ -139,7 +139,7 @@ extension WorkflowCommands {
                 var view = HandlerView(target.id, nil, of: request)
                 view.failure = MessageJSON.failureText(bytes)
                 view.show(options.output)
-                throw ClientFailure("The update '\(name)' failed: \(view.failure ?? "")")
+                throw ClientFailure(lines: ["The update '\(name)' failed: \(view.failure ?? "")"])
             case nil:
                 client.report(
                     HandlerView(target.id, nil, of: request),

@@ -24,8 +24,15 @@ export function render(root, content) {
   if (focused instanceof HTMLElement && focused !== document.activeElement) focused.focus({ preventScroll: true });
 }
 
+/**
+ * Shows the characters that would change the direction in which the rest of a sentence is read.
+ * @param {string} text
+ */
+const escapeDirections = (text) => text.replace(/[\u202a-\u202e\u2066-\u2069]/g, (mark) => `\\u${mark.charCodeAt(0).toString(16)}`);
+
 /** @param {Child} child @returns {(Tag | string)[]} */
-const flatten = (child) => (Array.isArray(child) ? child.flatMap(flatten) : child ? [child] : []);
+const flatten = (child) =>
+  (Array.isArray(child) ? child.flatMap(flatten) : !child ? [] : [typeof child === "string" ? escapeDirections(child) : child]);
 
 /** @param {Element} parent @param {Child[]} children @param {boolean} isHeld */
 function patch(parent, children, isHeld) {

@@ -166,3 +166,32 @@ def test_a_link_without_its_namespace_leads_to_a_run_that_explains_itself(tab, p
     assert ticks(7) == ["0"]
     assert ticks(0, 50_000, 100_000) == ["0", "30s", "1m", "1m 30s"]
     assert ticks(0, 200, month, month + 50) == ["0", "100ms", "200ms", "30d"]
+
+
+def fail_at_once(player, number, message):
+    player.run(command("fail_workflow_execution", failure={"message": message}), workflow_id=f"order-{number}")
+
+
+@pytest.mark.parametrize("point", ["repair", "first"])
+def test_a_job_leaves_the_runs_alone_that_fail_while_its_dialog_is_open(tab, player, point):
+    for number in range(2):
+        fail_at_once(player, number, "down")
+    tab.open("overview")
+    tab.shows("2", within=tab.row("down").locator(".count"))
+    tab.begin("Retry from the failed step…")
+    tab.dialog.get_by_label("Reset to").select_option(point)
+    tab.shows("This acts on 2 workflows", "--expect", within=tab.dialog)
+    fail_at_once(player, 2, "down")
+    tab.confirm()
+    tab.shows("2 of 2 done")
+    assert player.call("CountWorkflowExecutions", query="WorkflowId = 'order-2'").count == 1
+
+
+def test_a_group_shows_its_messages_and_none_reverses_a_sentence(tab, player):
+    for number, status in enumerate([402, 402, 503]):
+        fail_at_once(player, number, f"\u202eHTTP {status}")
+    tab.open("overview")
+    tab.shows(r"2 × \u202eHTTP 402", r"1 × \u202eHTTP 503")
+    assert "\u202e" not in tab.main.text_content()
+    tab.main.get_by_text("2 ×").click()
+    expect(tab.main.locator("tbody tr")).to_have_count(2)

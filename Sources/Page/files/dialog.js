@@ -129,8 +129,11 @@ export function openAction(action) {
   /** @type {Child} */
   let answer;
 
+  // The dialog of an update stays open with its result, and a second Enter must not send a second update.
+  const isDone = () => Boolean(answer) && !action.isReading;
+
   async function submit() {
-    if (isBusy) return;
+    if (isBusy || isDone()) return;
     [isBusy, problem, answer] = [true, "", undefined];
     drawDialog();
     try {
@@ -169,19 +172,16 @@ export function openAction(action) {
       event.preventDefault();
       submit();
     };
-    // An update can finish between the clicks of a double click, and its dialog stays open.
-    const onclick = (/** @type {MouseEvent} */ event) => {
-      if (event.detail > 1) event.preventDefault();
-    };
     const changed = () => {
       [requestId, problem] = [randomId(), ""];
+      if (isDone()) answer = undefined;
       drawDialog();
     };
     return h("form", { onsubmit }, h("h2", { id: "dialog-title" }, action.title), action.text && h("p.muted", action.text),
       sections(fields, values, changed), action.preview?.(values), commandLine(),
       problem && h("p.notice.failed", { role: "alert" }, problem), answer && h("div.answer", { role: "status" }, answer),
-      h("div.buttons", button("Close", closeDialog, { autofocus: !fields.length }),
-        h("button.primary", { onclick, class: action.isFinal && "final", disabled: !isAllowed || action.isReady?.() === false },
+      h("div.buttons", button("Close", closeDialog, { autofocus: !fields.length }), isDone() && button("Again…", changed),
+        h("button.primary", { class: action.isFinal && "final", disabled: !isAllowed || isDone() || action.isReady?.() === false },
           !isAllowed ? MISSING_ROLE : isBusy ? "Waiting…" : action.verb)));
   }
 

@@ -197,6 +197,12 @@ def test_start_query_update_and_signal(tab, player, by):
             expect(tab.dialog.locator("datalist option")).to_have_attribute("value", fields["name"])
             tab.confirm()
             tab.shows(answer, within=tab.dialog)
+            if action == "Update":
+                tab.dialog.locator("[name=name]").press("Enter")
+                expect(tab.dialog.locator("button.primary")).to_be_disabled()
+                assert sum("/UpdateWorkflowExecution?" in url for url in tab.requests) == 1
+                tab.button("Again…", tab.dialog).click()
+                expect(tab.dialog.locator("button.primary")).to_be_enabled()
             tab.page.keyboard.press("Escape")
     tab.shows('"Grace" → "Grace is reminded"', within=tab.row("remind"))
     tab.begin("Signal", name="approve", input="Ada")

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralRouter
@@ -87,6 +88,7 @@ struct OverviewCalls {
         var overview = found
         let hasLeader = overview.stateMilliseconds == 0
         overview.cluster = nodes.report(hasLeader: hasLeader, nowMilliseconds: overview.nowMilliseconds)
+        overview.cluster.groups = groups(of: nodes.status, knowing: overview.namespaces)
         // The group that is down is not the one of this namespace.
         if overview.cluster.health == .down, hasLeader, !request.allNamespaces, !nodes.status.isUndivided {
             overview.cluster.health = .warning
@@ -104,6 +106,20 @@ struct OverviewCalls {
             overview.summary = summary
         }
         return overview
+    }
+
+    /// - Parameter names: the namespaces of the groups that have answered. Group 1 claims none, and has all that no other claims.
+    private func groups(of status: ClusterStatusResponse, knowing names: [String]) -> [GroupReport] {
+        let (groups, claims) = (status.workflowGroups, workflows.group.membership.claims)
+        guard groups.count > 1 else { return [] }
+        let places = Set(names + claims.flatMap(\.namespaces).map(\.name)).ordered().map { name in
+            (name: name, groups: router.shards(of: name).map(\.group))
+        }
+        return groups.map { group in
+            GroupReport(
+                groupID: group, nodeIDs: status.members.filter { $0.group == group && !$0.isSpare }.map(\.nodeID),
+                namespaces: places.filter { $0.groups.contains(group) }.map(\.name))
+        }
     }
 
     private func role(of call: any ServiceCall, in namespace: String) -> String {

@@ -26,6 +26,10 @@ function row({ nodeId, address, answers, isLeader, isVoter, isNonVoter, lagEntry
   };
 }
 
+/** @param {Raftoral.GroupReport} group */
+const groupRow = ({ groupId, nodeIds = [], namespaces = [] }) =>
+  ({ key: groupId, cells: [h("strong", `Group ${groupId}`), nodeIds.join(", "), h("span.wraps", namespaces.join(", "))] });
+
 /** @param {ClusterReport} report */
 function protection({ nodes = [], archiveMilliseconds, backupMilliseconds }) {
   const locations = [...new Set(nodes.map((node) => node.facts?.archiveLocation).filter(Boolean))];
@@ -52,6 +56,7 @@ export function cluster(visit) {
       notes(report),
       table("nodes", ["Role", "Node.main.wide", "Lag.number", "Memory.number", "Cache.number", "Free disk.number",
         "Certificate expires.number", "Version.number", "Up for.number"], (report.nodes ?? []).map(row)),
+      report.groups && [h("h2", "Groups"), table("groups", ["Group.main", "Nodes", "Namespaces.wide"], report.groups.map(groupRow))],
       h("h2", "Archive and backups"), protection(report),
       report.events && [h("h2", "Recent events"), h("dl", report.events.map(({ milliseconds, text }) =>
         h("div", { key: `${milliseconds} ${text}` }, h("dt", when(milliseconds)), h("dd", text))))],

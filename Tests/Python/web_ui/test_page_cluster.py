@@ -154,6 +154,7 @@ def test_the_page_shows_other_groups_and_outlives_one(browser, processes):
         tab.open("cluster")
         tab.shows("Leader", "group 2", within=tab.row(other.address))
         tab.shows("Spare", within=tab.row(spare.address))
+        expect(tab.main.locator(".groups tbody tr")).to_have_text([re.compile("Group 1.*default"), re.compile("Group 2.*shop")])
         tab.open("workflows", ns="shop")
         tab.shows("run of shop")
         tab.open("cluster", ns="default")

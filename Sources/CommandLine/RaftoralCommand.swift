@@ -46,10 +46,11 @@ struct RaftoralCommand: NamedCommand {
               raftoral dev
               raftoral status
 
-            Start a cluster of two nodes, and run a sample workflow:
-              raftoral --address 127.0.0.1:5001 --bootstrap
-              raftoral --address 127.0.0.1:5002 --peers 127.0.0.1:5001
+            Run a sample workflow on it:
               raftoral workflow start --type fibonacci --input '{"n":30}' --wait
+
+            Start a cluster, with this command on each of the hosts a, b and c:
+              raftoral --address HOST:7233 --bootstrap-expect 3 --peers a:7233,b:7233,c:7233
 
             Flags of a node ('raftoral serve --help' has all of them):
               -a, --address HOST:PORT   where to listen (also --listen)

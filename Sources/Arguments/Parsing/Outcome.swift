@@ -56,7 +56,7 @@ extension Invocation {
         guard error is UsageError else { return Outcome(.failure, [message]) }
         // The name of the program alone selects its default command, but its user more likely looks for another one.
         let isBare = givenNames.isEmpty && mistakes.isEmpty && syntax.title == syntax.root.defaultSubcommand?.title
-        if isBare { return Outcome(.usage, [message, "", HelpPage(syntax.root, showsHidden: false).text]) }
+        if isBare { return Outcome(.usage, [HelpPage(syntax.root, showsHidden: false).text]) }
         let usage = ["Usage: \(syntax.usage)", "  '\(syntax.title) --help' explains it."]
         return Outcome(.usage, [message] + [mistakes.first?.help].compactMap { $0 } + usage)
     }

@@ -122,19 +122,18 @@ extension FailureGroup {
 extension WorkflowProblem {
     /// The next steps, for the user to copy.
     fileprivate var commands: [String] {
-        if reason == .callbackLost {
-            return ["\(shellCommand("webhook resend", in: namespace)) --origin \(cause.shellQuoted)"]
+        func command(_ words: String, about id: String? = nil) -> String {
+            shellCommand(words + typedConnectionFlags(), in: namespace, about: id)
         }
-        if reason == .scheduleStopped { return [shellCommand("schedule describe", in: namespace, about: scheduleID)] }
+        if reason == .callbackLost { return ["\(command("webhook resend")) --origin \(cause.shellQuoted)"] }
+        if reason == .scheduleStopped { return [command("schedule describe", about: scheduleID)] }
         let noun = isOfActivities ? "activity" : isOfOperations ? "operation" : "workflow"
-        guard count > 1 else {
-            return workflowID.isEmpty ? [] : [shellCommand("\(noun) describe", in: namespace, about: workflowID)]
-        }
+        guard count > 1 else { return workflowID.isEmpty ? [] : [command("\(noun) describe", about: workflowID)] }
         var commands = ["\(noun) list"]
         if reason == .workflowTaskFails, cause == "non-determinism" {
-            commands.append("batch start reset --reason retry\(typedConnectionFlags())")
+            commands.append("batch start reset --reason retry")
         }
-        return commands.map { "\(shellCommand($0, in: namespace)) --query \(query.shellQuoted)" }
+        return commands.map { "\(command($0)) --query \(query.shellQuoted)" }
     }
 }
 

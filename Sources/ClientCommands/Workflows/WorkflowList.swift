@@ -81,7 +81,7 @@ extension WorkflowCommands {
             }
             return notes
                 + found.otherQueries.map {
-                    "See also: \(shellCommand("workflow list", in: scope.name)) --query \($0.shellQuoted)"
+                    "See also: \(shellCommand("workflow list" + typedConnectionFlags(), in: scope.name)) --query \($0.shellQuoted)"
                 }
         }
     }

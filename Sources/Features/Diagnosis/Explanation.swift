@@ -145,7 +145,7 @@ struct Explanation {
             let reason = wait?.message.split(whereSeparator: \.isNewline).first.map { Self.short(String($0)) }
             return "the end of its pause" + (reason.map { ": \"\($0)\"" } ?? "")
         case .child: return "child \(name)"
-        case .timer: return "a timer"
+        case .timer: return name.isEmpty ? "a timer" : "timer \"\(name)\""
         case .delayedStart: return "its start time"
         default: return name.isEmpty ? "a signal" : "signal \(name)"
         }

@@ -1,13 +1,18 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralMessages
+import RaftoralProtobuf
 import RaftoralStorage
+import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 // Why single runs wait.
 extension WaitSurvey {
     /// Children of a run that are checked for a stuck one.
     private static let checkedChildCountMax: Int64 = 2_000
+    /// The number of `summary` in `temporal.api.sdk.v1.UserMetadata`.
+    private static let summaryField: UInt64 = 1
 
     private var reasonsByGroup: [Int64: WaitReason] {
         Dictionary(entries.map { ($0.group.id, $0.reason) }) { first, _ in first }
@@ -47,7 +52,8 @@ extension WaitSurvey {
         let message = try database.first(
             "SELECT message FROM run_waits WHERE run = ? AND message IS NOT NULL", [.index(run.id.index)]
         ) { $0.text(0) }
-        guard let wait = run.wait(awaitedMessage: message) else { return nil }
+        guard var wait = run.wait(awaitedMessage: message) else { return nil }
+        if wait.kind == .timer { wait.name = try timerSummary(of: run, firingAt: wait.untilMilliseconds) }
         let group = WaitGroup(wait, of: run.state)
         let reason = reasons[group.id] ?? WaitReason(wait.kind)
         let explanation = Explanation(group, reason, wait, self)
@@ -56,6 +62,27 @@ extension WaitSurvey {
             summary: explanation.summary, remedy: explanation.remedy, sinceMilliseconds: wait.sinceMilliseconds,
             untilMilliseconds: wait.untilMilliseconds, attempt: wait.attempt, activityID: wait.activityID,
             taskQueue: wait.queue, query: Explanation.query(group, reason))
+    }
+
+    /// What the workflow has said of the timer. Empty: nothing, or a codec has encoded it.
+    private func timerSummary(of run: Execution, firingAt milliseconds: Int64) throws(StorageError) -> String {
+        guard !run.isSwiftWorkflow,
+            let id = run.timers.open.first(where: { $0.fireMilliseconds == milliseconds })?.startedEventID
+        else { return "" }
+        let piece: EventLog.Piece?
+        do {
+            piece = try RunReader(database, group: run.id.group).events(of: run.id.index, from: id, byteCountMax: 0)
+                .first
+        } catch let error as StorageError { throw error } catch { return "" }
+        let event = NumberedFields((piece?.bytes ?? [])[...]).parts(HistoryField.events).first {
+            $0.number(EventField.eventID) == UInt64(clamping: id)
+        }
+        let bytes = event?.parts(EventField.userMetadata).last?.bytes(Self.summaryField) ?? []
+        guard let summary = try? Temporal.Payload(decoding: Array(bytes)),
+            summary.metadata["encoding"] == Array("json/plain".utf8),
+            case .text(let text)? = AttributeIndex.values(of: summary).first?.1
+        else { return "" }
+        return text.firstLine
     }
 
     /// Returns at most one.

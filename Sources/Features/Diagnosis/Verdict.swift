@@ -7,10 +7,11 @@ extension GetOverviewResponse {
         verdict = sentenceOnRuns
         add(failingCallbackCount, "callback keeps failing", "callbacks keep failing")
         for kind in Finding.kinds { add(findings.first { $0.reason == kind.reason }?.count ?? 0, kind.one, kind.many) }
-        // Single failures are normal in many applications, so only a jump changes the health. Its sentence then stands for this one.
-        guard !findings.contains(where: { $0.reason == .runsFail }) else { return }
+        // Single failures are normal in many applications, so only a jump changes the health.
+        let jump = findings.first { $0.reason == .runsFail }
+        guard failedCount > jump?.count ?? 0 else { return }
         if isFailedCountEstimate, failedCount > 1 { verdict += " About" }
-        add(failedCount, "workflow has failed", "workflows have failed")
+        add(failedCount, "workflow has failed", jump == nil ? "workflows have failed" : "workflows have failed in all")
     }
 
     private mutating func add(_ count: UInt64, _ one: String, _ many: String) {

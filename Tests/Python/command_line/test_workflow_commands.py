@@ -207,7 +207,7 @@ def test_a_night_on_call_needs_only_raftoral(night):
     status = night("status", code=1)
     assert "temporal " not in status and "curl " not in status
     for name, cause in STUCK.items():
-        assert f"raftoral workflow describe {name}\n" in status and cause in night(f"workflow describe {name}")
+        assert f"raftoral workflow describe -a {night.node.address} {name}\n" in status and cause in night(f"workflow describe {name}")
 
     assert "raftoral activity update" in night("workflow describe no-activity-worker")
     night("activity pause --workflow failing-activity --reason 'the bank is down'")

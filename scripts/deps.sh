@@ -20,7 +20,7 @@ install_missing() { # PACKAGE…
     echo "deps: installing ${missing[*]}"
     [ "$(id -u)" = 0 ] || as_root=(sudo)
     # apt allows one writer. The lock is not inherited, because a package may start a service.
-    local apt=(flock --close "$0" "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -q)
+    local apt=(flock --close "$0" "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -q -o DPkg::Lock::Timeout=300)
     log=$(mktemp)
     if ! { "${apt[@]}" update && "${apt[@]}" install -y --no-install-recommends "${missing[@]}"; } >"$log" 2>&1; then
         tail -n 20 "$log" >&2

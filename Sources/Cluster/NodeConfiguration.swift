@@ -40,6 +40,8 @@ public struct NodeConfiguration: Sendable {
     /// When the data is damaged: drop it, and fetch it again from the cluster of `peers` as a new member. Data that is
     /// neither damaged nor a copy that the members refuse is never dropped.
     public var repairsFromPeers = false
+    /// All replicas of a group need the same ones.
+    package var skippedEntries: Set<SkippedEntry> = []
     /// The name by which other machines know this one, for a wildcard bind.
     public var hostName: String
     public var limits: Limits

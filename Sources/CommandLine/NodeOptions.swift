@@ -39,6 +39,8 @@ struct NodeOptions: ArgumentGroup {
 
     @Include var resources: ResourceOptions
 
+    @Include var skipping: SkipOptions
+
     @Include var http: HTTPOptions
 
     @Include var audit: AuditOptions
@@ -89,6 +91,7 @@ struct NodeOptions: ArgumentGroup {
         configuration.archive = archiving.configuration
         configuration.coldStorage = coldStorage
         configuration.abandonedArchiveIndex = archiving.abandonArchive
+        configuration.skippedEntries = skipping.entries
         configuration.auditLog = audit.auditLog
         http.apply(to: &configuration)
         outside.apply(to: &configuration)

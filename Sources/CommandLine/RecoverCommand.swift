@@ -30,6 +30,7 @@ extension ClusterCommand {
                 "With --join: begin this group again without data, in an empty directory.", valueName: "id"))
         var emptyGroup: UInt64?
         @Include var options: RefoundingOptions
+        @Include var skipping: SkipOptions
 
         func run() throws {
             try OfflineCommand.run { loop throws(NodeError) in
@@ -58,7 +59,7 @@ extension ClusterCommand {
         private func recover(_ loop: EventLoop) async throws(NodeError) -> String? {
             let disk = FileDisk()
             let isMigrated = Atomic(false)
-            let machines = Node.machines { progress in
+            let machines = Node.machines(skipping: skipping.entries) { progress in
                 isMigrated.store(true, ordering: .relaxed)
                 Console.out(progress)
             }

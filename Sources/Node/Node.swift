@@ -112,11 +112,15 @@ public final class Node {
 
     /// For the commands that read the data of a stopped node.
     /// - Parameter report: hears how far the migration of a store has come.
-    package static func machines(limits: Limits = Limits(), report: @escaping @Sendable (String) -> Void = { _ in })
+    package static func machines(
+        limits: Limits = Limits(), skipping skipped: Set<SkippedEntry> = [],
+        report: @escaping @Sendable (String) -> Void = { _ in }
+    )
         -> StateMachines
     {
-        machines(
-            NodeConfiguration(address: HostPort(host: "", port: 0), dataDirectory: "", limits: limits), report: report)
+        var configuration = NodeConfiguration(address: HostPort(host: "", port: 0), dataDirectory: "", limits: limits)
+        configuration.skippedEntries = skipped
+        return machines(configuration, report: report)
     }
 
     private static func machines(_ configuration: NodeConfiguration, report: @escaping @Sendable (String) -> Void)

@@ -35,7 +35,9 @@ package final class StandbyServer {
             directory: configuration.dataDirectory, address: configuration.advertised(bound: configuration.address),
             clusterID: clusterID, group: group, store: try ObjectStores.open(archive.location, on: loop),
             keys: try ArchiveKeys(file: archive.keyFile, acceptsPlain: archive.isPlain, disk: FileDisk()),
-            machines: Node.machines(limits: configuration.limits) { logger(.info, $0) }, environment: environment,
+            machines: Node.machines(limits: configuration.limits, skipping: configuration.skippedEntries) {
+                logger(.info, $0)
+            }, environment: environment,
             limits: configuration.limits)
     }
 

@@ -15,6 +15,7 @@ package final class EngineMachine: StateMachine {
     private let featureTypes: [any Feature.Type]
     private let limits: WorkflowLimits
     private let injectedBugs: NodeInjectedBugs
+    private let fatalEntries: FatalEntries
     private var tables = EngineTables()
     private var batches: RunBatches
     /// Committed entries that wait for runs of the store, or behind one that does.
@@ -80,14 +81,18 @@ package final class EngineMachine: StateMachine {
             for feature in features { try feature.migrate(database, indexes: indexes, report: report) }
             try UsageRows.recountIfStale(database, report: report)
         }
-        var machines = StateMachines(schema: schema) {
-            EngineMachine(group: $0, features: features, limits: limits, injectedBugs: injectedBugs)
+        var machines = StateMachines(schema: schema) { [skipped = configuration.skippedEntries] in
+            EngineMachine(group: $0, features: features, limits: limits, injectedBugs: injectedBugs, skipping: skipped)
         }
         machines.makeWithDefaults = { EngineMachine(group: $0, features: features, limits: Limits().workflow) }
         return machines
     }
 
-    init(group: GroupID, features: [any Feature.Type], limits: WorkflowLimits, injectedBugs: NodeInjectedBugs = []) {
+    init(
+        group: GroupID, features: [any Feature.Type], limits: WorkflowLimits, injectedBugs: NodeInjectedBugs = [],
+        skipping skipped: Set<SkippedEntry> = []
+    ) {
+        fatalEntries = FatalEntries(of: group, skipping: skipped)
         featureTypes = features
         self.limits = limits
         self.injectedBugs = injectedBugs
@@ -106,7 +111,7 @@ package final class EngineMachine: StateMachine {
         let hasWaited = waiting.first?.entry.index == entry.index
         guard let content = hasWaited ? waiting.first?.content : content(payload, proposed) else { return true }
         var needs = Needs()
-        collectNeeds(of: content, at: entry.timeMilliseconds, &needs)
+        collectNeeds(of: content, entry, &needs)
         guard needs.count == 0 else {
             if !hasWaited { waiting.prepend(WaitingEntry(entry: entry, content: content)) }
             awaitsFetch = true
@@ -149,6 +154,14 @@ package final class EngineMachine: StateMachine {
     }
 
     private func apply(_ content: ProposedCommand.Content, _ entry: AppliedEntry, _ proposed: ProposedCommand?) {
+        fatalEntries.willApply(content, entry, to: engine)
+        defer { fatalEntries.didApply() }
+        guard fatalEntries.skips(entry) else { return perform(content, entry, proposed) }
+        var fetched = Needs()
+        perform(fatalEntries.substitute(for: content, entry, in: engine, &fetched), entry, nil)
+    }
+
+    private func perform(_ content: ProposedCommand.Content, _ entry: AppliedEntry, _ proposed: ProposedCommand?) {
         var context = ApplyContext(
             group: engine.group, index: entry.index, timeMilliseconds: entry.timeMilliseconds,
             origin: injectedBugs.contains(.appliesRepetitions) ? nil : entry.origin)
@@ -185,7 +198,7 @@ package final class EngineMachine: StateMachine {
         }
         while let database {
             var fetch = Fetch(group: engine.group, limits: limits)
-            collectNeeds(of: content, at: entry.timeMilliseconds, &fetch.needs)
+            collectNeeds(of: content, entry, &fetch.needs)
             guard fetch.needs.count > 0 else { break }
             let result = try fetch.perform(in: database)
             if let reason = result.failures.values.min() {
@@ -233,6 +246,12 @@ package final class EngineMachine: StateMachine {
         }
     }
 
+    private func collectNeeds(of content: ProposedCommand.Content, _ entry: AppliedEntry, _ needs: inout Needs) {
+        let applied =
+            fatalEntries.skips(entry) ? fatalEntries.substitute(for: content, entry, in: engine, &needs) : content
+        collectNeeds(of: applied, at: entry.timeMilliseconds, &needs)
+    }
+
     private func collectNeeds(of content: ProposedCommand.Content, at milliseconds: Int64, _ needs: inout Needs) {
         switch content {
         case .own(let command): engine.collectNeeds(of: command, at: milliseconds, &needs)
@@ -249,7 +268,7 @@ package final class EngineMachine: StateMachine {
     func blockedNeeds() -> Needs {
         var needs = Needs()
         if awaitsFetch, let first = waiting.first {
-            collectNeeds(of: first.content, at: first.entry.timeMilliseconds, &needs)
+            collectNeeds(of: first.content, first.entry, &needs)
         }
         return needs
     }
@@ -262,7 +281,7 @@ package final class EngineMachine: StateMachine {
         for place in waiting.indices.dropFirst() where awaitsFetch && !waiting[place].isReady {
             guard needs.count < Self.fetchedCountMax else { break }
             let before = needs.count
-            collectNeeds(of: waiting[place].content, at: waiting[place].entry.timeMilliseconds, &needs)
+            collectNeeds(of: waiting[place].content, waiting[place].entry, &needs)
             waiting[place].isReady = needs.count == before
         }
         needs.names += anticipated.names.filter { engine.cache[$0] == nil && !engine.cache.isAbsent($0) }

@@ -9,10 +9,12 @@ struct ReplayOptions: ArgumentGroup {
     @Option(help: .size("The memory limit of the replay, such as 512MiB."), transform: MemorySize.argument)
     var memory = MemorySize(byteCount: Limits.memoryByteCountDefault)
 
+    @Include var skipping: SkipOptions
+
     /// - Parameter stateCount: so many states share the memory.
     func resources(stateCount: Int) -> (limits: Limits, machines: StateMachines) {
         var limits = Limits()
         limits.fit(memoryByteCount: memory.byteCount / stateCount)
-        return (limits, Node.machines(limits: limits) { Console.error($0) })
+        return (limits, Node.machines(limits: limits, skipping: skipping.entries) { Console.error($0) })
     }
 }

@@ -1,0 +1,47 @@
+import Glibc
+
+/// Last words: a text for standard error if the thread traps between `begin` and `end`. Optimized code traps without a word.
+package final class TrapNote {
+    /// An overflow or a broken invariant raises SIGILL on x86-64 and SIGTRAP on arm64. The Swift runtime's own checks abort.
+    private static let signals = [SIGILL, SIGTRAP, SIGABRT]
+
+    private static let key: pthread_key_t = {
+        var key = pthread_key_t()
+        invariant(pthread_key_create(&key, nil) == 0, "the process has a free key for its threads")
+        return key
+    }()
+
+    /// The actions that the process had before, such as the Swift runtime's backtrace. The first use installs the handler.
+    private static let formerActions: [sigaction] = signals.map { number in
+        var (action, former) = (sigaction(), sigaction())
+        action.__sigaction_handler.sa_sigaction = { number, info, _ in TrapNote.handle(number, info) }
+        action.sa_flags = SA_SIGINFO
+        sigaction(number, &action, &former)
+        return former
+    }
+
+    private let text: () -> String
+
+    /// - Parameter text: runs in a signal handler, in the middle of the code that has trapped. It must not read what that changes.
+    package init(_ text: @escaping () -> String) {
+        self.text = text
+        _ = (Self.key, Self.formerActions)
+    }
+
+    /// The caller keeps the note alive until `end`.
+    package func begin() { pthread_setspecific(Self.key, Unmanaged.passUnretained(self).toOpaque()) }
+    package func end() { pthread_setspecific(Self.key, nil) }
+
+    private static func handle(_ number: Int32, _ info: UnsafeMutablePointer<siginfo_t>?) {
+        for (signal, var former) in zip(signals, formerActions) { sigaction(signal, &former, nil) }
+        if let note = pthread_getspecific(key) {
+            // An abort inside the allocator would leave the text waiting for its lock forever.
+            alarm(5)
+            let bytes = Array(Unmanaged<TrapNote>.fromOpaque(note).takeUnretainedValue().text().utf8)
+            _ = bytes.withUnsafeBytes { write(STDERR_FILENO, $0.baseAddress, $0.count) }
+            alarm(0)
+        }
+        // An illegal instruction runs again after the return, so that the former action sees where it is.
+        if number != SIGILL || (info?.pointee.si_code ?? 0) <= 0 { raise(number) }
+    }
+}

@@ -1,0 +1,21 @@
+import RaftoralArguments
+import RaftoralCluster
+
+/// For everything that applies a log.
+struct SkipOptions: ArgumentGroup {
+    @Option(
+        help: Help(
+            """
+            Do not apply this log entry, and terminate its workflow. The node that the entry has stopped prints the value. \
+            All nodes of the group need it. May be repeated.
+            """, valueName: "entry"))
+    var skipEntry: [String] = []
+
+    var entries: Set<SkippedEntry> { Set(skipEntry.compactMap { SkippedEntry($0) }) }
+
+    func brokenRules() -> [String] {
+        skipEntry.filter { SkippedEntry($0) == nil }.map {
+            "--skip-entry \($0) is not GROUP:INDEX:TIME: copy the value from the last lines of the node that has stopped."
+        }
+    }
+}

@@ -22,6 +22,7 @@ struct Resets {
         }
         let chain = try chain(of: reset, forgotten)
         let base = chain[0]
+        if engine.rules.refusesImportedSwiftResets, let reason = base.obstacleToReset { throw .precondition(reason) }
         let finishID = min(request.workflowTaskFinishEventID, base.history.nextEventID)
         try repair(in: reset)?.requireUnchanged(base, newest: newest)
         guard let point = point(of: reset, in: base) else {

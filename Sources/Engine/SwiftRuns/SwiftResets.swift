@@ -21,3 +21,21 @@ extension Temporal.HistoryEvent {
     /// What a Swift workflow has recorded, or has begun to wait for, with this event.
     package var checkpoint: RaftoralModel.HistoryEvent? { RaftoralModel.HistoryEvent(self) }
 }
+
+extension ExecutionState {
+    /// Whether the run is one of a Swift workflow, wherever it was executed. `Execution.isSwiftWorkflow` says that it was here.
+    var isOfSwift: Bool { kind == .workflow && request.taskQueue.name == Execution.functionQueue }
+}
+
+extension Execution {
+    /// A history does not have the version of a Swift workflow's code, so no node can execute such a run.
+    package var isImportedSwiftRun: Bool { !isSwiftWorkflow && state.isOfSwift }
+
+    /// Why no reset or repair of this run is possible, at any event. Nil: nothing forbids it.
+    package var obstacleToReset: String? {
+        guard isImportedSwiftRun else { return nil }
+        return
+            "run \(state.runID) of Swift workflow '\(request.workflowID)' was imported, and an import keeps only its "
+            + "history: reset or repair it on the cluster that it comes from, or start the workflow again"
+    }
+}

@@ -38,6 +38,7 @@ final class ResetProposal {
             return call.fail(.unavailable, "repairs need protocol level \(Version.guaranteesLevel): finish the upgrade")
         }
         workflows.runs.find(reset.request.workflowExecution, in: namespace, for: call) { [self] base in
+            if let reason = base.obstacleToReset { return ExecutionRejection.precondition(reason).fail(call) }
             guard workflows.engine.rules.readsStore else { return collect(base, isBase: true) }
             findChildren(of: base) { [self] in
                 guard base.continuedRunID != nil else { return completion(reset) }

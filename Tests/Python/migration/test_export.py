@@ -303,3 +303,14 @@ def test_a_family_with_a_running_swift_workflow_stays(old):
     assert old.json("export", "--out", "all.jsonl") == {"running": 1, "ended": 1, "swift": 1, "problems": 0}
     assert "its family cannot leave" in old.run("export", "--move", "--out", "move.jsonl", code=1)[1]
     assert not old.holds("order")
+
+
+def test_an_imported_swift_run_is_neither_reset_nor_repaired(old, new):
+    old.run("workflow", "start", "--type", "fibonacci", "--input", '{"n": 99}', "--id", "swift", "--wait", code=1)
+    old.run("export", "--out", "all.jsonl")
+    assert counts(new.take("all.jsonl")) == (0, 1, 0)
+    new.run("workflow", "reset", "swift", "--yes", code=1)
+    player = new["swift"]
+    refusal = player.attempt("ResetWorkflowExecution", workflow_execution=player.execution, workflow_task_finish_event_id=2)
+    assert "was imported" in refusal.message and "start the workflow again" in refusal.message
+    assert player.describe().workflow_execution_info.HasField("close_time")

@@ -35,12 +35,32 @@ struct HistoryCheck {
     private var hasEnded = false
     private var id: Int64 = 0
 
+    /// Checks the event's place and its values, which have the same rules in the histories of workers and of Swift workflows.
     mutating func take(_ event: EventAttributes, id: Int64) throws(ImportRefusal) {
         self.id = id
         let type = event.eventType
         if hasEnded { throw .damage("the event follows the end of the run", at: id) }
         if id > 1, type == .workflowExecutionStarted { throw .damage("the run starts a second time", at: id) }
         hasEnded = type.closingStatus != nil
+        switch event {
+        case .activityTaskScheduledEventAttributes(let activity):
+            // Zero times infinity is no number.
+            if let policy = activity.retryPolicy, policy.initialInterval.milliseconds == 0,
+                !policy.backoffCoefficient.isFinite
+            {
+                throw .damage("the activity's retry policy is invalid", at: id)
+            }
+        case .childWorkflowExecutionStartedEventAttributes(let start):
+            guard let child = start.workflowExecution, child.isValid else {
+                throw .damage("the child has no valid workflow id or run id", at: id)
+            }
+        default: return
+        }
+    }
+
+    /// Checks that the event that was taken last refers only to open work.
+    mutating func link(_ event: EventAttributes) throws(ImportRefusal) {
+        let type = event.eventType
         hasNews = type != .workflowTaskCompleted && (hasNews || type.needsWorker)
         if type.isOfWorkflowTask { return try takeTask(event) }
         try takeBeginning(event)
@@ -64,14 +84,7 @@ struct HistoryCheck {
 
     private mutating func takeBeginning(_ event: EventAttributes) throws(ImportRefusal) {
         switch event {
-        case .activityTaskScheduledEventAttributes(let activity):
-            // Zero times infinity is no number.
-            if let policy = activity.retryPolicy, policy.initialInterval.milliseconds == 0,
-                !policy.backoffCoefficient.isFinite
-            {
-                throw .damage("the activity's retry policy is invalid", at: id)
-            }
-            try begin(.activity)
+        case .activityTaskScheduledEventAttributes: try begin(.activity)
         case .activityTaskStartedEventAttributes(let start):
             guard open[.activity]?.contains(start.scheduledEventID) == true else {
                 throw missing("activity", start.scheduledEventID)
@@ -81,10 +94,6 @@ struct HistoryCheck {
         case .startChildWorkflowExecutionInitiatedEventAttributes:
             try begin(.child)
             try begin(.message)
-        case .childWorkflowExecutionStartedEventAttributes(let start):
-            guard let child = start.workflowExecution, child.isValid else {
-                throw .damage("the child has no valid workflow id or run id", at: id)
-            }
         case .signalExternalWorkflowExecutionInitiatedEventAttributes,
             .requestCancelExternalWorkflowExecutionInitiatedEventAttributes:
             try begin(.message)

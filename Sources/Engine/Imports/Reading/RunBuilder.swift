@@ -14,8 +14,6 @@ struct RunBuilder {
     /// The time of the reset that has made the run, from which its timeouts count; 0 without one.
     private var resetMilliseconds: Int64 = 0
 
-    var isOfSwift: Bool { run.request.taskQueue.name == Execution.functionQueue }
-
     var hasAttemptUnderWay: Bool {
         let hasTask = history.hadStartedTask || description.response.pendingWorkflowTask?.state == .started
         return run.isRunning && (hasTask || run.activities.open.contains(where: \.isStarted))
@@ -60,15 +58,16 @@ struct RunBuilder {
     }
 
     mutating func build() throws(ImportRefusal) -> ExecutionState {
-        let (isOfSwift, isRunning) = (isOfSwift, history.status == .running)
+        let (isOfSwift, isRunning) = (run.state.isOfSwift, history.status == .running)
         for event in history.events {
             guard let attributes = event.attributes else { continue }
+            try check.take(attributes, id: event.eventID)
             if !isOfSwift {
-                try check.take(attributes, id: event.eventID)
+                try check.link(attributes)
             } else if isRunning || event.eventType.isOfWorkflowTask {
                 throw .obstacle("a running Swift workflow cannot be imported", at: event.eventID)
             } else if event.eventID > 1, event.eventType != .upsertWorkflowSearchAttributes {
-                // Checkpoints follow other rules, and no reset replays them.
+                // Checkpoints have other links and limits. `Execution.obstacleToReset` keeps resets from replaying them.
                 continue
             }
             replay(event, attributes)

@@ -15,6 +15,25 @@ final class ChainTests: XCTestCase {
         XCTAssertEqual(bench.events, ["workflowExecutionStarted"])
     }
 
+    func test_noRetryAndNoCronRunFollowsACancellationFromLevel9On() {
+        let ends: [(Bool, Temporal.Command.Attributes?)] = [
+            (true, .done), (true, nil), (false, nil),
+        ]
+        for level: UInt32 in [8, 9] {
+            for (isCron, end) in ends {
+                let bench = Bench(level: level)
+                bench.request.workflowRunTimeout = .init(seconds: 100)
+                if isCron { bench.request.cronSchedule = "@every 1s" } else { bench.request.retryPolicy = .init() }
+                bench.start()
+                let first = bench.run.state.runID
+                bench.cancel()
+                if let end { bench.complete(bench.take(), end) } else { bench.pass(200_000) }
+                XCTAssertEqual(bench.run.isRunning, level == 8)
+                XCTAssertEqual(bench.run.state.runID == first, level == 9)
+            }
+        }
+    }
+
     func test_aSignalWithStartThatIsRepeatedAfterTheEndStartsNothing() {
         bench.start()
         let signal = Temporal.SignalWorkflowExecutionRequest(signalName: "s", requestID: "once")

@@ -2,4 +2,6 @@
 extension Rules {
     /// An imported Swift run cannot be reset. Before: the new run waited for a worker that cannot exist.
     var refusesImportedSwiftResets: Bool { isLevel9 }
+    /// No retry and no cron run follows a run that was asked to cancel. Before: only for Swift workflows.
+    var cancelsChains: Bool { isLevel9 }
 }

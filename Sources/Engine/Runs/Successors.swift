@@ -131,19 +131,22 @@ struct RunChain {
             &change)
     }
 
-    /// A Swift workflow may end without having noticed its cancellation.
-    private var endsChain: Bool { run.isSwiftWorkflow && run.state.isCancelRequested }
+    /// A run may fail, time out or complete without having noticed its cancellation, and the next run would not know of it.
+    private func endsChain(_ rules: Rules) -> Bool {
+        run.state.isCancelRequested && (run.isSwiftWorkflow || rules.cancelsChains)
+    }
 
     /// The next attempt, or the next run of a schedule.
     private func retry(
         after failure: [UInt8], _ change: borrowing Change
     ) -> (next: Successor?, retryState: Temporal.RetryState) {
-        if endsChain { return (nil, .cancelRequested) }
+        if run.isSwiftWorkflow, endsChain(change.rules) { return (nil, .cancelRequested) }
         let scheduled = nextByCron(failure: failure, result: run.state.lastCompletionResult, change)
         guard let policy = run.request.retryPolicy?.filled else { return (scheduled, .retryPolicyNotSet) }
         let decision = policy.nextAttempt(
             after: run.state.attempt, failure, now: change.now, end: run.state.chainExpiresMilliseconds, change.rules)
         guard case .after(let delay) = decision else { return (scheduled, decision.retryState) }
+        if endsChain(change.rules) { return (nil, .cancelRequested) }
         let next = makeSuccessor(
             run.request, attempt: run.state.attempt + 1, after: delay, .retry, failure: failure,
             result: run.state.lastCompletionResult, change)
@@ -151,7 +154,7 @@ struct RunChain {
     }
 
     private func nextByCron(failure: [UInt8], result: [UInt8], _ change: borrowing Change) -> Successor? {
-        guard !endsChain, let schedule = CronSchedule(run.request.cronSchedule, zones: change.zones),
+        guard !endsChain(change.rules), let schedule = CronSchedule(run.request.cronSchedule, zones: change.zones),
             let next = schedule.next(after: change.now, from: run.state.executionMilliseconds, change.rules)
         else { return nil }
         return makeSuccessor(

@@ -25,7 +25,7 @@ struct Change {
     /// The leader's time when it proposed the entry.
     let now: Int64
     /// Differs between entries that have the same index in different clusters, or before and after a restore.
-    let entropy: UInt64
+    var entropy: UInt64
     let rules: Rules
     let conditions: Conditions
     /// The authenticated caller, as the entry's events have it. Empty for what the cluster does by itself.

@@ -42,6 +42,33 @@ final class ActivityControlTests: XCTestCase {
         XCTAssertTrue(bench.run.wholeState.activities[0].isQueued)
     }
 
+    func test_severalActivitiesChangeTogetherOrNotAtAll() {
+        bench.start()
+        bench.complete(bench.take(), .activity("a", close: 60_000), .activity("b"), .activity("c"))
+        let before = bench.run.wholeState.activities
+        var options = Temporal.UpdateActivityExecutionOptionsRequest(
+            workflowID: "w", activityID: "a", updateMask: .init(paths: ["start_to_close_timeout"]))
+        guard case .refused(.invalid) = bench.apply(.activityOptions(request: options, scheduledEventIDs: [5, 6]))
+        else {
+            return XCTFail("b is left without a timeout")
+        }
+        XCTAssertEqual(bench.run.wholeState.activities, before)
+
+        // The step of a batch job has a command for each.
+        let commands = ["a", "b"].map { id -> ExecutionCommand in
+            options.activityID = id
+            return .activityOptions(request: options)
+        }
+        let change = bench.machine.makeChange(.init(group: .firstWorkflows, index: 9, timeMilliseconds: bench.now))
+        XCTAssertThrowsError(try commands.rehearseControls(in: bench.machine, change))
+        XCTAssertEqual(bench.run.wholeState.activities, before)
+
+        bench.end(bench.takeActivity())
+        let reset = Temporal.ResetActivityExecutionRequest(workflowID: "w", activityID: "a", jitter: .init(seconds: 99))
+        XCTAssertEqual(bench.apply(.resetActivity(request: reset, scheduledEventIDs: [5, 6, 7])), .done)
+        XCTAssertEqual(Set(bench.run.activities.open.map(\.attemptMilliseconds) + [bench.now]).count, 3)
+    }
+
     func test_optionsOfAnActivity() {
         bench.start()
         bench.complete(bench.take(), .activity("a"))

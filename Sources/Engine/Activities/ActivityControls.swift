@@ -22,6 +22,8 @@ enum ActivityControl {
 /// A command that controls an activity, with or without a workflow.
 protocol ControlCommand: AnyLevelCommand {
     var control: ActivityControl { get }
+    /// Unless it is empty, the command is for these activities of a workflow instead of the one that its request names.
+    var scheduledEventIDs: [Int64] { get }
 }
 
 extension ControlCommand {
@@ -31,6 +33,9 @@ extension ControlCommand {
         let (execution, activityID, _) = control.names
         return try engine.update(engine.run(ofActivity: activityID, in: execution), &change) {
             run, change throws(ExecutionRejection) in
+            if change.rules.controlsActivitiesTogether, run.kind == .workflow {
+                return try run.activities.apply(together: controls(in: run), &change)
+            }
             if let answer = run.activities.answer(toRepeated: control, change.rules) { return answer }
             let result =
                 run.kind == .activity

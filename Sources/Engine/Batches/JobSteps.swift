@@ -81,7 +81,11 @@ extension ExecutionCommand.BatchStep: AnyLevelCommand {
             throw .exhausted(reason)
         }
         var problem = step.problem.isEmpty ? nil : step.problem
-        for command in step.commands.compactMap(ExecutionCommand.BatchStep.command) {
+        var commands = step.commands.compactMap(ExecutionCommand.BatchStep.command)
+        do throws(ExecutionRejection) { try commands.rehearseControls(in: engine, change) } catch {
+            if case .invalid(let reason) = error { (problem, commands) = (reason, []) }
+        }
+        for command in commands {
             do throws(ExecutionRejection) {
                 if case .signal(let signal) = command, !step.firstRunID.isEmpty {
                     _ = try engine.find(signal.request.workflowExecution, chain: step.firstRunID)

@@ -809,17 +809,17 @@ extension ExecutionCommand {
     @inlinable package static func reset(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = [], pieceByteCount: UInt64 = 0, nextRunID: String = "", lastChildRuns: [String: String] = [:], repair: Repair? = nil) -> Self {
         .reset(.init(runID: runID, request: request, forgotten: forgotten, pieceByteCount: pieceByteCount, nextRunID: nextRunID, lastChildRuns: lastChildRuns, repair: repair))
     }
-    @inlinable package static func pauseActivity(request: Temporal.PauseActivityExecutionRequest) -> Self {
-        .pauseActivity(.init(request: request))
+    @inlinable package static func pauseActivity(request: Temporal.PauseActivityExecutionRequest, scheduledEventIDs: [Int64] = []) -> Self {
+        .pauseActivity(.init(request: request, scheduledEventIDs: scheduledEventIDs))
     }
-    @inlinable package static func unpauseActivity(request: Temporal.UnpauseActivityExecutionRequest, resetsAttempts: Bool = false, resetsHeartbeat: Bool = false) -> Self {
-        .unpauseActivity(.init(request: request, resetsAttempts: resetsAttempts, resetsHeartbeat: resetsHeartbeat))
+    @inlinable package static func unpauseActivity(request: Temporal.UnpauseActivityExecutionRequest, resetsAttempts: Bool = false, resetsHeartbeat: Bool = false, scheduledEventIDs: [Int64] = []) -> Self {
+        .unpauseActivity(.init(request: request, resetsAttempts: resetsAttempts, resetsHeartbeat: resetsHeartbeat, scheduledEventIDs: scheduledEventIDs))
     }
-    @inlinable package static func resetActivity(request: Temporal.ResetActivityExecutionRequest) -> Self {
-        .resetActivity(.init(request: request))
+    @inlinable package static func resetActivity(request: Temporal.ResetActivityExecutionRequest, scheduledEventIDs: [Int64] = []) -> Self {
+        .resetActivity(.init(request: request, scheduledEventIDs: scheduledEventIDs))
     }
-    @inlinable package static func activityOptions(request: Temporal.UpdateActivityExecutionOptionsRequest) -> Self {
-        .activityOptions(.init(request: request))
+    @inlinable package static func activityOptions(request: Temporal.UpdateActivityExecutionOptionsRequest, scheduledEventIDs: [Int64] = []) -> Self {
+        .activityOptions(.init(request: request, scheduledEventIDs: scheduledEventIDs))
     }
     @inlinable package static func reclaimTask(token: TaskToken, requestID: String = "") -> Self {
         .reclaimTask(.init(token: token, requestID: requestID))

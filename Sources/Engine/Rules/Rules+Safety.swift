@@ -4,4 +4,6 @@ extension Rules {
     var refusesImportedSwiftResets: Bool { isLevel9 }
     /// No retry and no cron run follows a run that was asked to cancel. Before: only for Swift workflows.
     var cancelsChains: Bool { isLevel9 }
+    /// One entry pauses, unpauses, resets or changes several activities, and a refusal changes none of them.
+    package var controlsActivitiesTogether: Bool { isLevel9 }
 }

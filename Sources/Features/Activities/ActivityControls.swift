@@ -41,11 +41,11 @@ struct ActivityControls: NamespaceService {
             case .type(let type): activity.activityType?.name == type
             case nil: false
             }
-        } command: { run, id in
+        } command: { run, id, all in
             .pauseActivity(
                 request: .init(
                     workflowID: run.workflowID, activityID: id, runID: run.runID, identity: request.identity,
-                    reason: request.reason, requestID: request.requestID))
+                    reason: request.reason, requestID: request.requestID), scheduledEventIDs: all)
         }
     }
 
@@ -57,10 +57,10 @@ struct ActivityControls: NamespaceService {
             case .unpauseAll(let isAll): isAll
             case nil: false
             }
-        } command: { run, id in
+        } command: { run, id, all in
             .unpauseActivity(
                 request: .init(workflowID: run.workflowID, activityID: id, runID: run.runID, jitter: request.jitter),
-                resetsAttempts: request.resetAttempts, resetsHeartbeat: request.resetHeartbeat)
+                resetsAttempts: request.resetAttempts, resetsHeartbeat: request.resetHeartbeat, scheduledEventIDs: all)
         }
     }
 
@@ -72,12 +72,12 @@ struct ActivityControls: NamespaceService {
             case .matchAll(let isAll): isAll
             case nil: false
             }
-        } command: { run, id in
+        } command: { run, id, all in
             .resetActivity(
                 request: .init(
                     workflowID: run.workflowID, activityID: id, runID: run.runID, keepPaused: request.keepPaused,
                     jitter: request.jitter, restoreOriginalOptions: request.restoreOriginalOptions,
-                    resetHeartbeat: request.resetHeartbeat))
+                    resetHeartbeat: request.resetHeartbeat), scheduledEventIDs: all)
         }
     }
 
@@ -91,12 +91,12 @@ struct ActivityControls: NamespaceService {
             case .matchAll(let isAll): isAll
             case nil: false
             }
-        } command: { run, id in
+        } command: { run, id, all in
             .activityOptions(
                 request: .init(
                     workflowID: run.workflowID, activityID: id, runID: run.runID,
                     activityOptions: request.activityOptions, updateMask: request.updateMask,
-                    restoreOriginal: request.restoreOriginal))
+                    restoreOriginal: request.restoreOriginal), scheduledEventIDs: all)
         } response: { result in
             guard case .options(let options) = result else { return nil }
             return Temporal.UpdateActivityOptionsResponse(activityOptions: options)
@@ -106,15 +106,21 @@ struct ActivityControls: NamespaceService {
     private func forEachActivity(
         _ call: any ServiceCall, _ execution: Temporal.WorkflowExecution?,
         where isMeant: @escaping (Temporal.ScheduleActivityTaskCommandAttributes) -> Bool,
-        command: @escaping (Temporal.WorkflowExecution, String) -> ExecutionCommand,
+        command:
+            @escaping (Temporal.WorkflowExecution, _ activityID: String, _ scheduledEventIDs: [Int64]) ->
+            ExecutionCommand,
         response: ((ExecutionResult) -> (any WireMessage)?)? = nil
     ) {
         workflows.read(execution, in: namespace, for: call) { run in
-            let ids = run.activities.open.map(\.attributes).filter(isMeant).map(\.activityID)
-            guard !ids.isEmpty else { return call.fail(.notFound, "the workflow has no such open activity") }
-            var (openCount, decisive): (Int, Outcome?) = (ids.count, nil)
-            for id in ids {
-                dispatcher.propose(command(run.execution, id), in: namespace, by: call.principal) { outcome in
+            let meant = run.activities.open.filter { isMeant($0.attributes) }
+            guard !meant.isEmpty else { return call.fail(.notFound, "the workflow has no such open activity") }
+            let commands =
+                workflows.engine.rules.controlsActivitiesTogether
+                ? [command(run.execution, meant[0].id, meant.map(\.eventID))]
+                : meant.map { command(run.execution, $0.id, []) }
+            var (openCount, decisive): (Int, Outcome?) = (commands.count, nil)
+            for command in commands {
+                dispatcher.propose(command, in: namespace, by: call.principal) { outcome in
                     if Self.weight(of: outcome) >= decisive.map(Self.weight) ?? 0 { decisive = outcome }
                     openCount -= 1
                     guard openCount == 0, let decisive else { return }

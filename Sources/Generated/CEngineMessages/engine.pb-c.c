@@ -11102,7 +11102,7 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_sticky_queue__descripto
   (ProtobufCMessageInit) raftoral__engine__reset_sticky_queue__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pause_activity__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__engine__pause_activity__field_descriptors[2] =
 {
   {
     "request",
@@ -11116,14 +11116,28 @@ static const ProtobufCFieldDescriptor raftoral__engine__pause_activity__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "scheduled_event_ids",
+    420,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__PauseActivity, n_scheduled_event_ids),
+    offsetof(Raftoral__Engine__PauseActivity, scheduled_event_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pause_activity__field_indices_by_name[] = {
   0,   /* field[0] = request */
+  1,   /* field[1] = scheduled_event_ids */
 };
-static const ProtobufCIntRange raftoral__engine__pause_activity__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__pause_activity__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 420, 1 },
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pause_activity__descriptor =
 {
@@ -11133,14 +11147,14 @@ const ProtobufCMessageDescriptor raftoral__engine__pause_activity__descriptor =
   "Raftoral__Engine__PauseActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PauseActivity),
-  1,
+  2,
   raftoral__engine__pause_activity__field_descriptors,
   raftoral__engine__pause_activity__field_indices_by_name,
-  1,  raftoral__engine__pause_activity__number_ranges,
+  2,  raftoral__engine__pause_activity__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pause_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__unpause_activity__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__unpause_activity__field_descriptors[4] =
 {
   {
     "request",
@@ -11178,16 +11192,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__unpause_activity__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "scheduled_event_ids",
+    420,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__UnpauseActivity, n_scheduled_event_ids),
+    offsetof(Raftoral__Engine__UnpauseActivity, scheduled_event_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__unpause_activity__field_indices_by_name[] = {
   0,   /* field[0] = request */
   1,   /* field[1] = resets_attempts */
   2,   /* field[2] = resets_heartbeat */
+  3,   /* field[3] = scheduled_event_ids */
 };
-static const ProtobufCIntRange raftoral__engine__unpause_activity__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__unpause_activity__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 420, 3 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__unpause_activity__descriptor =
 {
@@ -11197,14 +11225,14 @@ const ProtobufCMessageDescriptor raftoral__engine__unpause_activity__descriptor 
   "Raftoral__Engine__UnpauseActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__UnpauseActivity),
-  3,
+  4,
   raftoral__engine__unpause_activity__field_descriptors,
   raftoral__engine__unpause_activity__field_indices_by_name,
-  1,  raftoral__engine__unpause_activity__number_ranges,
+  2,  raftoral__engine__unpause_activity__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__unpause_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__reset_activity__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__engine__reset_activity__field_descriptors[2] =
 {
   {
     "request",
@@ -11218,14 +11246,28 @@ static const ProtobufCFieldDescriptor raftoral__engine__reset_activity__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "scheduled_event_ids",
+    420,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__ResetActivity, n_scheduled_event_ids),
+    offsetof(Raftoral__Engine__ResetActivity, scheduled_event_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__reset_activity__field_indices_by_name[] = {
   0,   /* field[0] = request */
+  1,   /* field[1] = scheduled_event_ids */
 };
-static const ProtobufCIntRange raftoral__engine__reset_activity__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__reset_activity__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 420, 1 },
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__reset_activity__descriptor =
 {
@@ -11235,14 +11277,14 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_activity__descriptor =
   "Raftoral__Engine__ResetActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ResetActivity),
-  1,
+  2,
   raftoral__engine__reset_activity__field_descriptors,
   raftoral__engine__reset_activity__field_indices_by_name,
-  1,  raftoral__engine__reset_activity__number_ranges,
+  2,  raftoral__engine__reset_activity__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__reset_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__change_activity_options__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__engine__change_activity_options__field_descriptors[2] =
 {
   {
     "request",
@@ -11256,14 +11298,28 @@ static const ProtobufCFieldDescriptor raftoral__engine__change_activity_options_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "scheduled_event_ids",
+    420,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__ChangeActivityOptions, n_scheduled_event_ids),
+    offsetof(Raftoral__Engine__ChangeActivityOptions, scheduled_event_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__change_activity_options__field_indices_by_name[] = {
   0,   /* field[0] = request */
+  1,   /* field[1] = scheduled_event_ids */
 };
-static const ProtobufCIntRange raftoral__engine__change_activity_options__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__change_activity_options__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 420, 1 },
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__change_activity_options__descriptor =
 {
@@ -11273,10 +11329,10 @@ const ProtobufCMessageDescriptor raftoral__engine__change_activity_options__desc
   "Raftoral__Engine__ChangeActivityOptions",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ChangeActivityOptions),
-  1,
+  2,
   raftoral__engine__change_activity_options__field_descriptors,
   raftoral__engine__change_activity_options__field_indices_by_name,
-  1,  raftoral__engine__change_activity_options__number_ranges,
+  2,  raftoral__engine__change_activity_options__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__change_activity_options__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

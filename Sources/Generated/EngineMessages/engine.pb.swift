@@ -3315,9 +3315,12 @@ extension ExecutionCommand.ResetStickyQueue: ProtobufMapped {
 extension ExecutionCommand {
     public struct PauseActivity: Equatable, Sendable {
         public var request: Temporal.PauseActivityExecutionRequest
+        /// From protocol level 9 on: the command is for all of these activities or none, instead of the one that the request names.
+        public var scheduledEventIDs: [Int64]
 
-        public init(request: Temporal.PauseActivityExecutionRequest) {
+        public init(request: Temporal.PauseActivityExecutionRequest, scheduledEventIDs: [Int64] = []) {
             self.request = request
+            self.scheduledEventIDs = scheduledEventIDs
         }
     }
 }
@@ -3328,11 +3331,13 @@ extension ExecutionCommand.PauseActivity: ProtobufMapped {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            request: try FieldReader.messageOrBlank(raw.pointee.request))
+            request: try FieldReader.messageOrBlank(raw.pointee.request),
+            scheduledEventIDs: FieldReader.numbers(raw.pointee.n_scheduled_event_ids, raw.pointee.scheduled_event_ids))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.scheduledEventIDs.isEmpty { let mark = writer.count; for element in self.scheduledEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(420, since: mark) }
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
@@ -3342,11 +3347,14 @@ extension ExecutionCommand {
         public var request: Temporal.UnpauseActivityExecutionRequest
         public var resetsAttempts: Bool
         public var resetsHeartbeat: Bool
+        /// As in PauseActivity.
+        public var scheduledEventIDs: [Int64]
 
-        public init(request: Temporal.UnpauseActivityExecutionRequest, resetsAttempts: Bool = false, resetsHeartbeat: Bool = false) {
+        public init(request: Temporal.UnpauseActivityExecutionRequest, resetsAttempts: Bool = false, resetsHeartbeat: Bool = false, scheduledEventIDs: [Int64] = []) {
             self.request = request
             self.resetsAttempts = resetsAttempts
             self.resetsHeartbeat = resetsHeartbeat
+            self.scheduledEventIDs = scheduledEventIDs
         }
     }
 }
@@ -3359,11 +3367,13 @@ extension ExecutionCommand.UnpauseActivity: ProtobufMapped {
         self.init(
             request: try FieldReader.messageOrBlank(raw.pointee.request),
             resetsAttempts: raw.pointee.resets_attempts != 0,
-            resetsHeartbeat: raw.pointee.resets_heartbeat != 0)
+            resetsHeartbeat: raw.pointee.resets_heartbeat != 0,
+            scheduledEventIDs: FieldReader.numbers(raw.pointee.n_scheduled_event_ids, raw.pointee.scheduled_event_ids))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.scheduledEventIDs.isEmpty { let mark = writer.count; for element in self.scheduledEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(420, since: mark) }
         if self.resetsHeartbeat { writer.varint(3, self.resetsHeartbeat ? 1 : 0) }
         if self.resetsAttempts { writer.varint(2, self.resetsAttempts ? 1 : 0) }
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
@@ -3373,9 +3383,12 @@ extension ExecutionCommand.UnpauseActivity: ProtobufMapped {
 extension ExecutionCommand {
     public struct ResetActivity: Equatable, Sendable {
         public var request: Temporal.ResetActivityExecutionRequest
+        /// As in PauseActivity.
+        public var scheduledEventIDs: [Int64]
 
-        public init(request: Temporal.ResetActivityExecutionRequest) {
+        public init(request: Temporal.ResetActivityExecutionRequest, scheduledEventIDs: [Int64] = []) {
             self.request = request
+            self.scheduledEventIDs = scheduledEventIDs
         }
     }
 }
@@ -3386,11 +3399,13 @@ extension ExecutionCommand.ResetActivity: ProtobufMapped {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            request: try FieldReader.messageOrBlank(raw.pointee.request))
+            request: try FieldReader.messageOrBlank(raw.pointee.request),
+            scheduledEventIDs: FieldReader.numbers(raw.pointee.n_scheduled_event_ids, raw.pointee.scheduled_event_ids))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.scheduledEventIDs.isEmpty { let mark = writer.count; for element in self.scheduledEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(420, since: mark) }
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
@@ -3398,9 +3413,12 @@ extension ExecutionCommand.ResetActivity: ProtobufMapped {
 extension ExecutionCommand {
     public struct ActivityOptions: Equatable, Sendable {
         public var request: Temporal.UpdateActivityExecutionOptionsRequest
+        /// As in PauseActivity.
+        public var scheduledEventIDs: [Int64]
 
-        public init(request: Temporal.UpdateActivityExecutionOptionsRequest) {
+        public init(request: Temporal.UpdateActivityExecutionOptionsRequest, scheduledEventIDs: [Int64] = []) {
             self.request = request
+            self.scheduledEventIDs = scheduledEventIDs
         }
     }
 }
@@ -3411,11 +3429,13 @@ extension ExecutionCommand.ActivityOptions: ProtobufMapped {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            request: try FieldReader.messageOrBlank(raw.pointee.request))
+            request: try FieldReader.messageOrBlank(raw.pointee.request),
+            scheduledEventIDs: FieldReader.numbers(raw.pointee.n_scheduled_event_ids, raw.pointee.scheduled_event_ids))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.scheduledEventIDs.isEmpty { let mark = writer.count; for element in self.scheduledEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(420, since: mark) }
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }

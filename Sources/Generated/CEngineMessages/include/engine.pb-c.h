@@ -2097,10 +2097,15 @@ struct  Raftoral__Engine__PauseActivity
 {
   ProtobufCMessage base;
   Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *request;
+  /*
+   * From protocol level 9 on: the command is for all of these activities or none, instead of the one that the request names.
+   */
+  size_t n_scheduled_event_ids;
+  int64_t *scheduled_event_ids;
 };
 #define RAFTORAL__ENGINE__PAUSE_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pause_activity__descriptor) \
-    , NULL }
+    , NULL, 0,NULL }
 
 
 struct  Raftoral__Engine__UnpauseActivity
@@ -2109,30 +2114,45 @@ struct  Raftoral__Engine__UnpauseActivity
   Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *request;
   protobuf_c_boolean resets_attempts;
   protobuf_c_boolean resets_heartbeat;
+  /*
+   * as in PauseActivity
+   */
+  size_t n_scheduled_event_ids;
+  int64_t *scheduled_event_ids;
 };
 #define RAFTORAL__ENGINE__UNPAUSE_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__unpause_activity__descriptor) \
-    , NULL, 0, 0 }
+    , NULL, 0, 0, 0,NULL }
 
 
 struct  Raftoral__Engine__ResetActivity
 {
   ProtobufCMessage base;
   Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *request;
+  /*
+   * as in PauseActivity
+   */
+  size_t n_scheduled_event_ids;
+  int64_t *scheduled_event_ids;
 };
 #define RAFTORAL__ENGINE__RESET_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__reset_activity__descriptor) \
-    , NULL }
+    , NULL, 0,NULL }
 
 
 struct  Raftoral__Engine__ChangeActivityOptions
 {
   ProtobufCMessage base;
   Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *request;
+  /*
+   * as in PauseActivity
+   */
+  size_t n_scheduled_event_ids;
+  int64_t *scheduled_event_ids;
 };
 #define RAFTORAL__ENGINE__CHANGE_ACTIVITY_OPTIONS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__change_activity_options__descriptor) \
-    , NULL }
+    , NULL, 0,NULL }
 
 
 struct  Raftoral__Engine__SignalExecution

@@ -94,7 +94,7 @@ extension Command {
         case .checkpoint(let checkpoint): checkpoint.position
         case .timerStart(let timer): timer.position
         case .signalWait(let wait): wait.position
-        case .delegation(let delegation): delegation.position
+        case .delegation(let delegation): delegation.withdraws ? nil : delegation.position
         default: nil
         }
     }

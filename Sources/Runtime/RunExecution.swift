@@ -82,6 +82,10 @@ final class RunExecution {
     /// Calls that wait for what the cluster brings: a time, a signal, the end of what others do.
     var openWaits: Set<UInt32> = []
     var messageWaits = MessageWaits()
+    /// The delays of sagas that wait for the end of what they have withdrawn.
+    var withdrawalWaits: [WaitID] = []
+    /// What the cluster could not withdraw.
+    var irrevocablePositions: Set<UInt32> = []
     /// Of the values that the function has received, as they are stored.
     private(set) var deliveredByteCount = 0
     /// The newest entry whose record the function has received.
@@ -270,6 +274,7 @@ final class RunExecution {
 
     /// A record has appeared: its waiter, if there is one, gets it when its turn comes.
     func recordEvent(at position: UInt32) {
+        if !withdrawalWaits.isEmpty { wakeWithdrawals() }
         if position == unrecordedMarker { return didRecordMarker() }
         guard let index = run.completingIndex(at: position),
             waits.index(forKey: WaitID(position)) != nil || messageWaits.abandoned.contains(position)

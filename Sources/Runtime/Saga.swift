@@ -7,12 +7,25 @@ public final class WorkflowSaga: Sendable {
         var body: @Sendable (StepToken) async throws -> Void
     }
 
+    /// In the tasks of a saga's body: the innermost saga.
+    @TaskLocal static var current: WorkflowSaga?
     /// In the tasks that undo.
-    @TaskLocal static var isUndoing = false
+    @TaskLocal static var undone: WorkflowSaga?
+    static var isUndoing: Bool { undone != nil }
 
+    private let outer = WorkflowSaga.current
     private let lock = Lock()
     // Guarded by the lock.
     nonisolated(unsafe) private var steps: [Undo] = []
+    nonisolated(unsafe) private var positions: [UInt32] = []
+
+    /// The positions of the activities, children and signals that the body has asked for.
+    var delegatedPositions: [UInt32] { lock.withLock { positions } }
+
+    func didDelegate(at position: UInt32) {
+        lock.withLock { positions.append(position) }
+        outer?.didDelegate(at: position)
+    }
 
     /// Registers the compensation of the step before. When it runs, it is recorded as a step of this name.
     public func callAsFunction(_ name: String, _ body: @escaping @Sendable (StepToken) async throws -> Void) {
@@ -39,18 +52,19 @@ extension WorkflowContext {
     /// }
     /// ```
     ///
+    /// First the activities and awaited children of `body` that are still open are cancelled, and their ends are awaited.
     /// Each compensation is tried until it succeeds; one that throws `NonRetryable` or `WorkflowFailure` is left, and recorded as
     /// failed.
     @concurrent
     public func saga<Output: Sendable>(_ body: (WorkflowSaga) async throws -> Output) async throws -> Output {
         guard isInsideRun else { throw WorkflowMisuse.outsideOfRun }
         let saga = WorkflowSaga()
-        do { return try await body(saga) } catch {
+        do { return try await WorkflowSaga.$current.withValue(saga) { try await body(saga) } } catch {
             let steps = saga.take()
             guard execution.value.isRunning else { throw error }
             // In a task of its own: this one may be cancelled.
             try await Task(executorPreference: run) {
-                try await WorkflowSaga.$isUndoing.withValue(true) {
+                try await WorkflowSaga.$undone.withValue(saga) {
                     for undo in steps {
                         do {
                             try await self.step(undo.name, retry: .untilItSucceeds, undo.body)

@@ -196,6 +196,9 @@ public class WorkflowContext: @unchecked Sendable {
         if !execution.isRecorded(position), !execution.isBeforeCancellation {
             execution.propose(command(execution.id, execution.epoch, position), at: position)
         }
+        if !kind.isMessage, kind != .timer, execution.isRecorded(position) || !execution.isBeforeCancellation {
+            WorkflowSaga.current?.didDelegate(at: position)
+        }
         if kind.isMessage { return try await execution.message(kind, key, at: position) }
         return try await execution.record(at: position)
     }
@@ -247,6 +250,7 @@ public class WorkflowContext: @unchecked Sendable {
         let position = try execution.claim(HistoryEventKind(kind), key)
         if !execution.isRecorded(position) {
             if execution.unrecordedMarker != nil { try await execution.waitForMarkers() }
+            if let saga = WorkflowSaga.undone { try await execution.withdraw(saga.delegatedPositions) }
             let outcome = try await produce(execution, position)
             guard execution.isRunning, !Task.isCancelled else { throw CancellationError() }
             let checkpoint = Command.Checkpoint(

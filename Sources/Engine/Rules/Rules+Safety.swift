@@ -6,4 +6,6 @@ extension Rules {
     var cancelsChains: Bool { isLevel9 }
     /// One entry pauses, unpauses, resets or changes several activities, and a refusal changes none of them.
     package var controlsActivitiesTogether: Bool { isLevel9 }
+    /// A Swift workflow can cancel an activity or a child that it has asked for.
+    var withdrawsDelegations: Bool { isLevel9 }
 }

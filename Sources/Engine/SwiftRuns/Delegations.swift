@@ -9,6 +9,10 @@ extension SwiftCommands {
     func begin(
         _ asked: Command.Delegation, of run: Execution, _ function: WorkflowRun, _ change: inout Change
     ) throws(CommandRejection) -> CommandResult {
+        if asked.withdraws, engine.rules.withdrawsDelegations {
+            engine.update(run, &change) { $0.swift.withdraw(at: asked.position, $1) }
+            return .recorded
+        }
         var delegation = asked
         if !engine.rules.obeysAllFields { (delegation.isSignal, delegation.parentEnd) = (false, .unspecified) }
         let record = HistoryEvent(
@@ -103,6 +107,21 @@ extension Temporal.Command {
 }
 
 extension SwiftPart {
+    /// Cancels the activity or the awaited child at this position of the code, unless it has ended.
+    fileprivate func withdraw(at position: UInt32, _ change: borrowing Change) {
+        guard let record = run.function?.record(at: position), record.isPending else { return }
+        if record.kind == .child {
+            let cancel = Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes(
+                workflowID: record.key, childWorkflowOnly: true, reason: "its parent undoes its work")
+            return run.outbox.send(cancel, 0, [], change)
+        }
+        guard record.kind == .activity, let index = run.activities.open.index(of: record.delegationID, change.rules),
+            run.activities[index].cancelRequestedEventID == 0
+        else { return }
+        run.activities.requestCancel(run.activities[index].eventID, 0, change)
+        _ = run.flushBufferedEvents(change)
+    }
+
     /// The position in the code that waits for this end.
     func position(of end: DelegationEnd) -> UInt32? {
         switch run.history[end.startEventID] {

@@ -11153,7 +11153,7 @@ const ProtobufCMessageDescriptor raftoral__signal_wait__descriptor =
   (ProtobufCMessageInit) raftoral__signal_wait__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[18] =
+static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[19] =
 {
   {
     "run_id",
@@ -11371,6 +11371,18 @@ static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[18
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "withdraws",
+    420,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Delegation, withdraws),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__delegation__field_indices_by_name[] = {
   10,   /* field[10] = attempt_count_max */
@@ -11390,12 +11402,14 @@ static const unsigned raftoral__delegation__field_indices_by_name[] = {
   14,   /* field[14] = total_milliseconds */
   5,   /* field[5] = type */
   6,   /* field[6] = version */
+  18,   /* field[18] = withdraws */
   4,   /* field[4] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__delegation__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__delegation__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 18 }
+  { 420, 18 },
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor raftoral__delegation__descriptor =
 {
@@ -11405,10 +11419,10 @@ const ProtobufCMessageDescriptor raftoral__delegation__descriptor =
   "Raftoral__Delegation",
   "raftoral",
   sizeof(Raftoral__Delegation),
-  18,
+  19,
   raftoral__delegation__field_descriptors,
   raftoral__delegation__field_indices_by_name,
-  1,  raftoral__delegation__number_ranges,
+  2,  raftoral__delegation__number_ranges,
   (ProtobufCMessageInit) raftoral__delegation__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -2908,8 +2908,10 @@ extension Command {
         public var parentEnd: ParentEnd
         /// `input` goes to `workflow_id` as a signal named `key`.
         public var isSignal: Bool
+        /// From protocol level 9 on: cancels the activity or the child that is recorded at `position`, and begins nothing.
+        public var withdraws: Bool
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", workflowID: String = "", type: String = "", version: UInt32 = 0, taskQueue: String = "", input: Payload? = nil, attemptMilliseconds: UInt64 = 0, attemptCountMax: UInt32 = 0, initialBackoffMilliseconds: UInt64 = 0, backoffFactor: Double = 0, backoffMillisecondsMax: UInt64 = 0, totalMilliseconds: UInt64 = 0, heartbeatMilliseconds: UInt64 = 0, parentEnd: ParentEnd = .unspecified, isSignal: Bool = false) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", workflowID: String = "", type: String = "", version: UInt32 = 0, taskQueue: String = "", input: Payload? = nil, attemptMilliseconds: UInt64 = 0, attemptCountMax: UInt32 = 0, initialBackoffMilliseconds: UInt64 = 0, backoffFactor: Double = 0, backoffMillisecondsMax: UInt64 = 0, totalMilliseconds: UInt64 = 0, heartbeatMilliseconds: UInt64 = 0, parentEnd: ParentEnd = .unspecified, isSignal: Bool = false, withdraws: Bool = false) {
             self.run = run
             self.epoch = epoch
             self.position = position
@@ -2928,6 +2930,7 @@ extension Command {
             self.heartbeatMilliseconds = heartbeatMilliseconds
             self.parentEnd = parentEnd
             self.isSignal = isSignal
+            self.withdraws = withdraws
         }
     }
 }
@@ -2955,11 +2958,13 @@ extension Command.Delegation: ProtobufMapped {
             totalMilliseconds: raw.pointee.total_milliseconds,
             heartbeatMilliseconds: raw.pointee.heartbeat_milliseconds,
             parentEnd: ParentEnd(rawValue: Int32(truncatingIfNeeded: raw.pointee.parent_end.rawValue)),
-            isSignal: raw.pointee.is_signal != 0)
+            isSignal: raw.pointee.is_signal != 0,
+            withdraws: raw.pointee.withdraws != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.withdraws { writer.varint(420, self.withdraws ? 1 : 0) }
         if self.isSignal { writer.varint(18, self.isSignal ? 1 : 0) }
         if self.parentEnd.rawValue != 0 { writer.varint(17, UInt64(truncatingIfNeeded: self.parentEnd.rawValue)) }
         if self.heartbeatMilliseconds != 0 { writer.varint(16, UInt64(truncatingIfNeeded: self.heartbeatMilliseconds)) }

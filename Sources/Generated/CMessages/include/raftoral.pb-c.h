@@ -1667,10 +1667,14 @@ struct  Raftoral__Delegation
    * `input` goes to `workflow_id` as a signal named `key`
    */
   protobuf_c_boolean is_signal;
+  /*
+   * From protocol level 9 on: cancels the activity or the child that is recorded at `position`, and begins nothing.
+   */
+  protobuf_c_boolean withdraws;
 };
 #define RAFTORAL__DELEGATION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__delegation__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, RAFTORAL__PARENT_END__PARENT_END_UNSPECIFIED, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, RAFTORAL__PARENT_END__PARENT_END_UNSPECIFIED, 0, 0 }
 
 
 /*

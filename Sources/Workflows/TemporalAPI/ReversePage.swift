@@ -55,16 +55,27 @@ extension TemporalService {
 
     func reverseHistory(_ call: any ServiceCall, _ request: Temporal.GetWorkflowExecutionHistoryReverseRequest) {
         guard call.accept(request.execution) else { return }
-        let isForReset = call.clientName == "temporal-cli" && request.maximumPageSize == Self.pageSizeOfResetCommand
+        // A proxy may drop or replace the name of the client, so any call with this page size may be that command's.
+        let mayBeForReset = request.maximumPageSize == Self.pageSizeOfResetCommand
+        let isForReset = mayBeForReset && call.clientName == "temporal-cli"
         let asked = request.maximumPageSize > 0 ? Int(request.maximumPageSize) : ReversePage.taskCountDefault
-        // The command line accepts large answers, so nearly every history reaches it whole.
-        let byteCountMax = isForReset ? node.limits.largeMessageByteCountMax / 8 * 7 : Execution.pageByteCountMax
+        // The command line and the SDKs accept large answers, so nearly every history reaches them whole.
+        let byteCountMax = mayBeForReset ? node.limits.largeMessageByteCountMax / 64 * 63 : Execution.pageByteCountMax
         workflows.read(for: call) { _ in
             find(request.execution, request.nextPageToken, call) { run, position in
                 let last = request.nextPageToken.isEmpty ? run.lastingEventCount : min(position, run.lastingEventCount)
                 func respond() {
                     let page = ReversePage(
-                        of: run, from: last, taskCountMax: isForReset ? .max : asked, byteCountMax: byteCountMax)
+                        of: run, from: last, taskCountMax: mayBeForReset ? .max : asked, byteCountMax: byteCountMax)
+                    // A further page would mislead the command, and a shortened history any other caller.
+                    guard isForReset || !mayBeForReset || page.next == 0 else {
+                        return call.fail(
+                            .failedPrecondition,
+                            "the history of workflow '\(run.request.workflowID)' needs several pages, of which 'temporal "
+                                + "workflow reset' would use the wrong one: reset with --event-id, let your proxy pass the "
+                                + "header client-name on, or ask for another page size than \(Self.pageSizeOfResetCommand)"
+                        )
+                    }
                     let isLast = page.next == 0 || isForReset && page.hasCompletedTask
                     call.respond(
                         Temporal.GetWorkflowExecutionHistoryReverseResponse(

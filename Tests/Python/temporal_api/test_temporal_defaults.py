@@ -40,6 +40,38 @@ def test_the_reset_command_finds_the_last_task_on_the_last_page(p):
         assert [event for page in reverse_pages(p, **fields) for event in page] == list(range(324, 0, -1))
 
 
+@pytest.mark.parametrize("client", ["", "proxy"])
+def test_the_reset_command_gets_one_page_or_none_if_a_proxy_changes_its_name(p, client):
+    def steps(count):
+        for _ in range(count):
+            p.signal(input=payloads("x" * 2_000_000))
+            p.complete(p.task())
+
+    p.run()
+    steps(2)
+    assert reverse_pages(p, maximum_page_size=250, client=client) == [list(range(12, 0, -1))]
+    steps(3)
+    refusal = p.attempt("GetWorkflowExecutionHistoryReverse", execution=p.execution, maximum_page_size=250, client=client)
+    assert refusal.code == grpc.StatusCode.FAILED_PRECONDITION and "--event-id" in refusal.message
+
+
+def test_options_change_for_all_activities_of_a_type_or_for_none(p):
+    def change(**options):
+        mask = {"paths": list(options)}
+        return p.attempt("UpdateActivityOptions", execution=p.execution, type="Pack", activity_options=options, update_mask=mask)
+
+    def options():
+        return [activity.activity_options for activity in p.describe().pending_activities]
+
+    p.run(p.schedule("a", schedule_to_close_timeout={"seconds": 7200}), p.schedule("b"))
+    before = options()
+    # Only "b" would be left without any timeout.
+    assert change(start_to_close_timeout=None).code == grpc.StatusCode.INVALID_ARGUMENT
+    assert options() == before
+    change(heartbeat_timeout={"seconds": 5})
+    assert [each.heartbeat_timeout.seconds for each in options()] == [5, 5]
+
+
 def test_an_update_without_a_stage_waits_for_its_outcome(p):
     p.run()
     update = p.begin("UpdateWorkflowExecution", **update_request(p, "u", wait_policy=None))

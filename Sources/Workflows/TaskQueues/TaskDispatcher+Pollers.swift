@@ -18,6 +18,11 @@ extension TaskDispatcher {
         isFirstLeader || now >= group.leadingSince + .milliseconds(Self.workerlessMilliseconds)
     }
 
+    /// Whether a worker of any version has polled the queue lately.
+    package func hasWorker(_ key: TaskQueueKey) -> Bool {
+        versions(of: key).contains { isPolled($0.key, within: .milliseconds(Self.workerlessMilliseconds)) }
+    }
+
     func pollers(detailing namespace: Namespace.Number?) -> GetPollersResponse {
         let (span, milliseconds) = (Nanoseconds.milliseconds(Self.workerlessMilliseconds), group.milliseconds)
         var response = GetPollersResponse(isComplete: knowsPollers, nowMilliseconds: milliseconds)

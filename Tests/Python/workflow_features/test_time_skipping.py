@@ -59,6 +59,8 @@ class Caller:
             await workflow.create_nexus_client(service="Bed", endpoint="bed").execute_operation("sleep", 30)
         elif kind == "forever":
             await workflow.wait_condition(lambda: False)
+        elif kind == "unserved":
+            await workflow.execute_activity(kind, task_queue="nobody", schedule_to_start_timeout=DAY, start_to_close_timeout=DAY)
         else:
             policy = RetryPolicy(initial_interval=10 * DAY, maximum_attempts=3 if kind == "flaky" else 1)
             await workflow.execute_activity(kind, start_to_close_timeout=5 * DAY, heartbeat_timeout=DAY, retry_policy=policy)
@@ -85,11 +87,16 @@ def skipping(scenario):
         async def silent() -> None:
             await env.sleep(2 * DAY)
 
+        @activity.defn
+        async def healthy() -> None:
+            # Real work, which outlasts the test's calls.
+            await asyncio.sleep(2)
+
         async with (
             await WorkflowEnvironment.start_time_skipping(test_server_existing_path=str(program)) as env,
             Worker(
-                env.client, task_queue="q", workflows=[Sleeper, Caller], activities=[flaky, silent], nexus_service_handlers=[Bed()],
-                workflow_runner=UnsandboxedWorkflowRunner(),
+                env.client, task_queue="q", workflows=[Sleeper, Caller], activities=[flaky, silent, healthy],
+                nexus_service_handlers=[Bed()], workflow_runner=UnsandboxedWorkflowRunner(),
             ),
         ):  # fmt: skip
             await asyncio.wait_for(scenario(env), PATIENCE)
@@ -133,6 +140,21 @@ async def test_timeouts_are_reached(env):
     with pytest.raises(WorkflowFailureError) as failure:
         await call(env, "forever")
     assert "timed out" in str(failure.value.cause)
+
+
+@skipping
+async def test_a_sleep_beside_a_result_lets_a_running_activity_end(env):
+    handle = await env.client.start_workflow(Caller.run, "healthy", id="healthy", task_queue="q")
+    while not any(each.HasField("last_started_time") for each in (await handle.describe()).raw_description.pending_activities):
+        await asyncio.sleep(0.01)
+    assert await asyncio.gather(handle.result(), env.sleep(7 * DAY)) == [0, None]
+
+
+@skipping
+async def test_the_wait_for_a_worker_is_skipped_up_to_its_own_timeout(env):
+    with pytest.raises(WorkflowFailureError) as failure:
+        await call(env, "unserved")
+    assert failure.value.cause.cause.type == TimeoutType.SCHEDULE_TO_START
 
 
 @skipping

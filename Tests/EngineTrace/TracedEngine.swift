@@ -34,6 +34,13 @@ package final class TracedEngine {
         var tokens: [TaskToken] = []
     }
 
+    enum Entry {
+        case execution(ExecutionCommand, ApplyContext, offers: [TaskOffer])
+        case own(Command, ApplyContext)
+    }
+
+    /// All that was applied.
+    private(set) var entries: [Entry] = []
     private let machine = ExecutionMachine(group: 1)
     private let features: [any TracedFeature]
 
@@ -46,6 +53,7 @@ package final class TracedEngine {
     }
 
     func apply(_ command: ExecutionCommand, _ context: ApplyContext, offers: [TaskOffer]) -> Outcome {
+        entries.append(.execution(command, context, offers: offers))
         let (result, effects) = machine.apply(command, context, offers: offers)
         var outcome = outcome(result, effects)
         switch result {
@@ -57,8 +65,17 @@ package final class TracedEngine {
     }
 
     func apply(_ command: Command, _ context: ApplyContext) -> Outcome {
+        entries.append(.own(command, context))
         let (result, effects) = machine.apply(command, context)
         return outcome(result, effects)
+    }
+
+    /// Applies the entry without looking at what comes of it.
+    func replay(_ entry: Entry) {
+        switch entry {
+        case .execution(let command, let context, let offers): _ = machine.apply(command, context, offers: offers)
+        case .own(let command, let context): _ = machine.apply(command, context)
+        }
     }
 
     private func outcome(_ result: Any, _ effects: [ExecutionEffect]) -> Outcome {

@@ -41,6 +41,23 @@ package enum Traces {
         }
     }
 
+    /// Plays each trace again and again, each time with one number of one command at an end of its range. The process stops if
+    /// `apply` traps, and names the case. Returns the number of cases.
+    package static func playExtremes(on engine: () throws -> TracedEngine) throws -> Int {
+        var extremes = ExtremeNumbers()
+        for path in try features().flatMap(paths) {
+            let (recorded, first) = (try lines(path), try engine())
+            _ = play(recorded, on: first)
+            try extremes.play(first.entries, of: path, level: level(of: recorded), on: engine)
+        }
+        return extremes.caseCount
+    }
+
+    private static func level(of recorded: [String]) -> UInt32 {
+        recorded.first { $0.hasPrefix("level ") }.flatMap { UInt32($0.dropFirst("level ".count)) }
+            ?? Version.protocolLevel
+    }
+
     private static func paths(_ feature: String) throws -> [String] {
         try entries(of: "\(folder)/\(feature)").map { "\(folder)/\(feature)/\($0)" }
     }
@@ -50,8 +67,7 @@ package enum Traces {
     }
 
     private static func play(_ recorded: [String], on engine: TracedEngine) -> [String] {
-        let level = recorded.first { $0.hasPrefix("level ") }.flatMap { UInt32($0.dropFirst("level ".count)) }
-        let script = Script(engine, level: level ?? Version.protocolLevel)
+        let script = Script(engine, level: level(of: recorded))
         return recorded.filter { $0.first != " " }.flatMap { line -> [String] in
             guard !line.isEmpty, line.first != "#" else { return [line] }
             do { return [line] + (try script.perform(line)).map { "  " + $0 } } catch {

@@ -15,6 +15,10 @@ final class FeatureTraceTests: XCTestCase {
             for difference in differences { XCTFail(difference) }
         }
     }
+
+    func test_noNumberOfACommandMakesApplyTrap() throws {
+        XCTAssertGreaterThan(try Traces.playExtremes { try TracedEngine { [try SchedulesAndJobs($0)] } }, 1_000)
+    }
 }
 
 private struct SchedulesAndJobs: TracedFeature {

@@ -255,7 +255,7 @@ package struct ActivityPart: RunPart {
             if continues { decision = .after(milliseconds: 0) }
         }
         guard case .after(let delay) = decision else { return decision.retryState }
-        if !beginsAnew { activity.attempt += 1 }
+        if !beginsAnew { activity.attempt = activity.attempt.saturatingSum(1) }
         if activity.clearsHeartbeat { activity.heartbeatDetails = [] }
         activity.clearsHeartbeat = false
         activity.isReset = false

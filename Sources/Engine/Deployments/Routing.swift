@@ -86,7 +86,9 @@ package struct QueueRouting: Equatable, Sendable {
 
     /// Lower buckets go to the ramping version.
     private var rampEnd: Int32 {
-        ramping == nil ? TaskRoute.rampingBucket : Int32((percentage / 100 * Float(TaskRoute.bucketCount)).rounded())
+        guard ramping != nil else { return TaskRoute.rampingBucket }
+        let end = Int32(saturating: Double((percentage / 100 * Float(TaskRoute.bucketCount)).rounded()))
+        return min(max(end, 0), TaskRoute.bucketCount)
     }
 
     /// The version for a task that is not pinned.

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -33,12 +34,13 @@ extension Temporal.RetryPolicy {
         var delay = Double(initialInterval.milliseconds)
         let longest = Double(maximumInterval.milliseconds)
         // Multiplied one by one: every node gets the same number, whatever its library for powers does.
-        var left = min(attempt, rules.boundsBackoffSteps ? Self.growingAttemptCountMax : .max) - 1
+        var left = min(attempt, rules.boundsBackoffSteps ? Self.growingAttemptCountMax : .max).saturatingSum(-1)
         while left > 0, delay < longest, backoffCoefficient > 1 {
             delay *= backoffCoefficient
             left -= 1
         }
-        return Int64(min(delay, longest))
+        // Zero times infinity is no number, and gets the longest wait.
+        return Int64(saturating: delay < longest ? delay : longest)
     }
 
     /// - Parameter end: no attempt begins at this time or later; 0: whenever.

@@ -148,7 +148,7 @@ struct RunChain {
         guard case .after(let delay) = decision else { return (scheduled, decision.retryState) }
         if endsChain(change.rules) { return (nil, .cancelRequested) }
         let next = makeSuccessor(
-            run.request, attempt: run.state.attempt + 1, after: delay, .retry, failure: failure,
+            run.request, attempt: run.state.attempt.saturatingSum(1), after: delay, .retry, failure: failure,
             result: run.state.lastCompletionResult, change)
         return (next, .inProgress)
     }

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralTemporalMessages
 
 extension Temporal.Duration {
@@ -23,11 +24,11 @@ extension Temporal.Duration {
 }
 
 extension Temporal.Timestamp {
-    public var milliseconds: Int64 { seconds * 1_000 + Int64(nanos) / 1_000_000 }
+    public var milliseconds: Int64 { seconds.saturatingProduct(1_000).saturatingSum(Int64(nanos) / 1_000_000) }
 
     public init(milliseconds: Int64) {
-        let seconds = milliseconds >= 0 ? milliseconds / 1_000 : (milliseconds - 999) / 1_000
-        self.init(seconds: seconds, nanos: Int32(milliseconds - seconds * 1_000) * 1_000_000)
+        let (seconds, rest) = (milliseconds / 1_000, Int32(milliseconds % 1_000))
+        self.init(seconds: rest < 0 ? seconds - 1 : seconds, nanos: (rest < 0 ? rest + 1_000 : rest) * 1_000_000)
     }
 }
 

@@ -103,7 +103,7 @@ extension HistoryEvent {
 
     /// Nil when the event is neither a marker nor the start of a timer of a function.
     init?(_ event: Temporal.HistoryEvent) {
-        let index = LogIndex(UInt64(event.taskID))
+        let index = LogIndex(UInt64(clamping: event.taskID))
         let time = event.eventTime?.milliseconds ?? 0
         switch event.attributes {
         case .markerRecordedEventAttributes(let marker):
@@ -122,7 +122,7 @@ extension HistoryEvent {
             if numbers.count == 4 { begunCount = UInt32(clamping: numbers[3]) }
         case .timerStartedEventAttributes(let timer):
             self.init(.timer, named: timer.timerID, index, time)
-            fireAtMilliseconds = time + timer.startToFireTimeout.milliseconds
+            fireAtMilliseconds = time.saturatingSum(timer.startToFireTimeout.milliseconds)
         case .activityTaskScheduledEventAttributes(let activity):
             self.init(.activity, named: activity.activityID, index, time)
         case .startChildWorkflowExecutionInitiatedEventAttributes(let child):

@@ -40,7 +40,7 @@ package struct SwiftPart: RunPart {
     /// Applies the event to the runtime's view of the run.
     func follow(_ event: Temporal.HistoryEvent) {
         guard let asked = run.state.function else { return }
-        let index = LogIndex(UInt64(event.taskID))
+        let index = LogIndex(UInt64(clamping: event.taskID))
         let time = event.eventTime?.milliseconds ?? 0
         switch event.attributes {
         case .workflowExecutionStartedEventAttributes(let start):

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -91,7 +92,7 @@ extension ExecutionState {
             timers.append(
                 PendingTimer(
                     timerID: timer.timerID, startedEventID: id,
-                    fireMilliseconds: milliseconds + timer.startToFireTimeout.milliseconds))
+                    fireMilliseconds: milliseconds.saturatingSum(timer.startToFireTimeout.milliseconds)))
         case .timerFiredEventAttributes(let end): timers.removeAll { $0.startedEventID == end.startedEventID }
         case .timerCanceledEventAttributes(let end): timers.removeAll { $0.startedEventID == end.startedEventID }
         default: return

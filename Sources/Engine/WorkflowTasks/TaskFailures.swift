@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -106,7 +107,11 @@ extension WorkflowTaskPart {
         run.state.workflowTask = nil
         run.state.firstTaskMilliseconds = 0
         // The worker with the cache may be the one that fails: the next attempt is for all, and counts as the first.
-        if run.state.sticky != nil { run.state.sticky = nil } else { run.state.nextAttempt = task.attempt + 1 }
+        if run.state.sticky != nil {
+            run.state.sticky = nil
+        } else {
+            run.state.nextAttempt = task.attempt.saturatingSum(1)
+        }
         if run.flushBufferedEvents(change) { run.state.nextAttempt = 1 }
         schedule(&change, originalMilliseconds: task.originalScheduledMilliseconds)
     }

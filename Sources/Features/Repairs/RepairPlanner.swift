@@ -66,6 +66,7 @@ struct RepairPlanner {
     mutating func plan(_ run: Execution, eventID: Int64 = 0, level: Int = 0) throws(StorageError) -> PlannedRepair {
         var repair = PlannedRepair(plan: RepairPlan(workflowID: run.request.workflowID, runID: run.state.runID))
         do {
+            if let reason = run.obstacleToReset { throw RepairObstacle("The \(reason).") }
             if eventID == 0 {
                 try fill(&repair, run, level: level)
             } else {

@@ -35,7 +35,7 @@ EXCEPTIONS = {
         "Limits.workflow_task_completion_size_limit_error",
         "GetClusterInfoResponse.supported_clients/Nexus-go-sdk",
     ],
-    "is sent only now and then": ["*.poller_scaling_decision"],
+    "depends on whether the poll or its task came first": ["*.poller_scaling_decision", "PollerScalingDecision.*"],
     "describes the storage or the replication of Temporal's server": [
         "HistoryEvent.task_id", "WorkflowExecutionInfo.state_transition_count", "*failover_version*",
         "ClusterMetadata.http_address",

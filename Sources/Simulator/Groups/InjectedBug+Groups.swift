@@ -22,7 +22,7 @@ extension InjectedBug {
     private static func splitBug(_ name: String, _ bugs: NodeInjectedBugs, _ story: GroupStory, _ rule: String)
         -> InjectedBug
     {
-        var bug = bug("groups: \(name)", seeds: 10, [:]) {
+        var bug = bug("groups: \(name)", seeds: 60, [:]) {
             $0.play(story)
             $0.nodeBugs = bugs
         }

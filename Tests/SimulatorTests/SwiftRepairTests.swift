@@ -14,6 +14,8 @@ private final class Bank: Sendable {
     /// The first call of a step that `failsOnce` fails.
     func call(_ name: String, in context: WorkflowContext, failsOnce: Bool = false) async throws {
         try await context.step(name) { [self] token in
+            // The simulator has no threads, so without this a step would end before its siblings begin.
+            for _ in 0..<10 { await Task.yield() }
             let count = keys.withLock {
                 $0[name, default: []].append("\(token)")
                 return $0[name]?.count

@@ -124,7 +124,7 @@ class Trial:
         assert all(name in anew or any(f" {name} " in warning for warning in plan.warnings) for name in repeated), plan
         if not options:
             assert self.ledger.effects == well, plan
-        if not listed(plan, "arrivesAgain") & anew and not any(self.around(name, "child") & forgotten for name in self.ledger.sent):
+        if not (listed(plan, "arrivesAgain") and forgotten) and not any(self.around(name, "child") & forgotten for name in self.ledger.sent):
             assert result == expected, plan
 
 

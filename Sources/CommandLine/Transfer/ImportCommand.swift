@@ -80,7 +80,7 @@ struct ImportCommand: ClientCommand {
             let selection = FileSelection(
                 path: from, namespace: source.fromNamespace ?? namespace, query: query, workflowID: workflowID ?? "")
             return try await FileImport(selection, target: target, context: context, openBackup: BackupRuns.open).run(
-                checksOnly: check)
+                from: FileImport.source(at: from), checksOnly: check)
         }
         let cutover = try Cutover(source: temporal, target: target, context: context, query: query, isForced: force)
         return try await check ? cutover.check() : cutover.run(asks: !yes)

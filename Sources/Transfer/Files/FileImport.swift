@@ -30,13 +30,18 @@ package final class FileImport {
         (self.selection, self.target, self.context, self.openBackup) = (selection, target, context, openBackup)
     }
 
-    package func run(checksOnly: Bool) async throws -> ImportReport {
-        guard let absolute = realpath(selection.path, nil) else {
+    /// Returns the name under which the journal knows an import from this path.
+    package static func source(at path: String) throws -> String {
+        guard let absolute = realpath(path, nil) else {
             throw TransferFailure(
-                "cannot read \(selection.path): \(String(cString: strerror(errno))). --from takes a path or HOST:PORT")
+                "cannot read \(path): \(String(cString: strerror(errno))). --from takes a path or HOST:PORT")
         }
-        (report.namespace, report.source) = (target.namespace, String(cString: absolute))
-        free(absolute)
+        defer { free(absolute) }
+        return String(cString: absolute)
+    }
+
+    package func run(from source: String, checksOnly: Bool) async throws -> ImportReport {
+        (report.namespace, report.source) = (target.namespace, source)
         let namespace = try await target.call(
             Temporal.DescribeNamespaceRequest(namespace: target.namespace), tolerating: [.notFound])
         context.reporter.note("Reading \(selection.path)")

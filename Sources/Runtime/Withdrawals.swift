@@ -7,7 +7,7 @@ import RaftoralModel
 // The wait is part of the first compensation that is not recorded. It claims no position and takes no delivery, so a replay goes
 // the same way with and without it.
 extension RunExecution {
-    /// How long a saga waits before it looks at its open work again. Each record wakes it earlier.
+    /// How long a saga waits before it checks its open work again. Each record wakes it earlier.
     private static let withdrawalPauseSeconds: UInt64 = 3_600
 
     /// Cancels the activities and the awaited children at these positions, and waits until nothing there is pending.

@@ -154,4 +154,16 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     public static let limitsEachShard = NodeInjectedBugs(rawValue: 1 << 73)
     /// Drainage counts only the runs of the home.
     public static let drainsAtHome = NodeInjectedBugs(rawValue: 1 << 74)
+    /// A second reset ends the children that its run takes over later.
+    package static let endsAdoptedChildren = NodeInjectedBugs(rawValue: 1 << 75)
+    /// Only `UpdateWorkflowExecution` looks for an update that a split has interrupted.
+    package static let forgetsInterruptedUpdates = NodeInjectedBugs(rawValue: 1 << 76)
+    /// A schedule does not wait for the reset of a run that has continued as new.
+    package static let forgetsContinuedActions = NodeInjectedBugs(rawValue: 1 << 77)
+    /// Nobody repeats an admission whose proposal has failed.
+    package static let forgetsFailedAdmissions = NodeInjectedBugs(rawValue: 1 << 78)
+    /// An undelivered task does not follow a namespace that has moved whole.
+    package static let keepsTasksOfMovedRuns = NodeInjectedBugs(rawValue: 1 << 79)
+    /// A Swift run is parked over an event that its code has not seen.
+    package static let parksOverEvents = NodeInjectedBugs(rawValue: 1 << 80)
 }

@@ -18,6 +18,8 @@ public protocol NodeObserver: AnyObject, Sendable {
     func promotes(_ node: NodeID, in group: GroupID, firstIndex: LogIndex)
     /// The node has passed the lease check, and now sends an answer or a task, or begins a step or an outgoing call.
     func passedLeaseCheck(node: NodeID)
+    /// Whether the node is to refuse its next proposal, as it does under load.
+    func isOverloaded(node: NodeID) -> Bool
     /// An empty node has made a promise durable.
     func promisedToFound()
     /// The node has closed its replica of `former`, and will switch its data directory. A crash may come before or after the switch.
@@ -29,6 +31,7 @@ public protocol NodeObserver: AnyObject, Sendable {
 @_spi(Simulation)
 extension NodeObserver {
     public func passedLeaseCheck(node: NodeID) {}
+    public func isOverloaded(node: NodeID) -> Bool { false }
     public func promisedToFound() {}
     public func willRegroup(node: NodeID, from former: GroupID, to group: GroupID) {}
     public func founds(_ group: GroupID, node: NodeID, source: GroupID?, index: LogIndex, term: Term, digest: UInt64) {}

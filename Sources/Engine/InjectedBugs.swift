@@ -59,6 +59,10 @@ public struct EngineInjectedBugs: Sendable {
     public var limitsEachShard = false
     /// Drainage counts only the runs of the home.
     public var drainsAtHome = false
+    /// A second reset ends the children that its run takes over later.
+    package var endsAdoptedChildren = false
+    /// A schedule does not wait for the reset of a run that has continued as new.
+    package var forgetsContinuedActions = false
 
     public init() {}
 }

@@ -347,7 +347,9 @@ final class RunExecution {
     /// True when nothing happens until the cluster brings what the function waits for: the execution can be thrown away, replay brings it back.
     var onlyWaits: Bool {
         // The run may have events whose effects have not reached the execution yet. Nothing would wake it for them after a crash.
-        if isBeforeCancellation || messageWaits.abandoned.contains(where: { run.completingIndex(at: $0) != nil }) {
+        if isBeforeCancellation || messageWaits.abandoned.contains(where: { run.completingIndex(at: $0) != nil }),
+            !runtime.parksOverEvents
+        {
             return false
         }
         return isRunning && openWaits.count == waits.count && isAtRest && waits.keys.allSatisfy { $0.position != nil }

@@ -56,6 +56,8 @@ public final class WorkflowRuntime {
     public var onMessage: ((RunID, String) -> Void)?
     /// Hears of each run that has lost its place while it only waits.
     public var onPark: ((RunID) -> Void)?
+    /// An injected bug.
+    package var parksOverEvents = false
     /// Hears of the trouble at a position of a run, and with nil of its end, unless a record at the position ends it.
     package var onTrouble: ((WorkflowRun, _ position: UInt32, RunTrouble?) -> Void)?
     /// Hears when runs begin to wait because as many execute as may.

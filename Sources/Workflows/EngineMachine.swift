@@ -390,6 +390,8 @@ package final class EngineMachine: StateMachine {
         engine.injectedBugs.keepsNotices = injectedBugs.contains(.keepsNotices)
         engine.injectedBugs.limitsEachShard = injectedBugs.contains(.limitsEachShard)
         engine.injectedBugs.drainsAtHome = injectedBugs.contains(.drainsAtHome)
+        engine.injectedBugs.endsAdoptedChildren = injectedBugs.contains(.endsAdoptedChildren)
+        engine.injectedBugs.forgetsContinuedActions = injectedBugs.contains(.forgetsContinuedActions)
         engine.injectedBugs.forgetsPins = injectedBugs.contains(.forgetsPins)
         engine.injectedBugs.forgetsSignals = injectedBugs.contains(.forgetsSignals)
         engine.injectedBugs.forgetsSkippedTimes = injectedBugs.contains(.forgetsSkippedTimes)

@@ -141,7 +141,8 @@ final class LocalGroup: Group, RoutedGroup {
         guard servesOwnGroup else { return .notConfirmed("node \(node.id) serves no workflow group at the moment") }
         if let problem = fence?.problem, VerifyMark(payload[...]) == nil { return .notConfirmed(problem) }
         guard raft.proposals.count < node.limits.node.pendingProposalCountMax,
-            raft.proposals.byteCount + byteCount <= node.limits.node.pendingProposalByteCountMax
+            raft.proposals.byteCount + byteCount <= node.limits.node.pendingProposalByteCountMax,
+            raft.observer?.isOverloaded(node: node.id) != true
         else { return .overloaded("node \(node.id) has \(raft.proposals.count) commands waiting: try again later") }
         if let sequenceRefusal { return sequenceRefusal }
         guard !raft.isAheadOfStore else {

@@ -69,8 +69,11 @@ struct Resets {
         if let newest, newest.isRunning {
             newest.slot.passLoan(toReset: restored)
             engine.update(newest, &change) { newest, change in
-                newest.children.abandon(
-                    newest === base ? base.children.open : children.adoptedLater(from: newest, by: restored))
+                if newest === base {
+                    newest.children.abandon(base.children.open)
+                } else if !change.injectedBugs.endsAdoptedChildren {
+                    newest.children.abandon(children.adoptedLater(from: newest, by: restored))
+                }
                 newest.reset.terminate(forResetOf: base, request.reason, &change)
             }
         }

@@ -226,7 +226,7 @@ extension Schedules: Scheduler {
     }
 
     package func didResume(_ run: Execution, at milliseconds: Int64) {
-        guard let id = rules.resumesContinuedActions ? run.scheduleID : run.request.scheduleID,
+        guard let id = resumesContinuedActions ? run.scheduleID : run.request.scheduleID,
             let schedule = self[id, in: run.state.namespace]
         else { return }
         didResume(ScheduleReport(of: run), of: schedule, at: milliseconds)

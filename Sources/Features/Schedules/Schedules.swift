@@ -45,6 +45,9 @@ package final class Schedules: Feature {
     /// It owns the schedules.
     private weak var weakEngine: WeakTarget<ExecutionMachine>?
     private var engine: ExecutionMachine? { weakEngine?.object }
+    var resumesContinuedActions: Bool {
+        rules.resumesContinuedActions && engine?.injectedBugs.forgetsContinuedActions != true
+    }
 
     var rules: Rules { engine?.rules ?? .newest }
 

@@ -1,4 +1,5 @@
 import RaftoralBase
+@_spi(Injected) import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralRouter
@@ -18,6 +19,8 @@ extension UpdateCalls {
             && workflows.lastFreeze.hasHeld(
                 namespaceNumber, within: Self.repeatedUpdateMilliseconds, now: node.clock.now)
     }
+
+    var forgetsInterrupted: Bool { node.configuration.injectedBugs.contains(.forgetsInterruptedUpdates) }
 
     /// Gives `body` the run that has the update, once that has the callbacks of this request too. Nil: the update is new.
     func joinInterrupted(

@@ -27,7 +27,8 @@ extension WorkflowService {
                     UpdateOutcome($2).response
                 }
             }
-            guard calls.expectsRepetitions, request.runID == nil, request.runUUID.isEmpty else { return update(run) }
+            guard calls.expectsRepetitions, !calls.forgetsInterrupted, request.runID == nil, request.runUUID.isEmpty
+            else { return update(run) }
             calls.joinInterrupted(.init(request: asked), of: run.request.workflowID, call) { update($0 ?? run) }
         }
     }

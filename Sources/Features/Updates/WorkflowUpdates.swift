@@ -174,7 +174,7 @@ struct UpdateCalls: NamespaceService {
             return handler.begin { executeMultiOperation($0, request) }
         }
         let (first, second, end) = (starts.prepared(start), prepared(update), endOfWait)
-        guard expectsRepetitions else { return startAndUpdate(call, first, second, by: end) }
+        guard expectsRepetitions, !forgetsInterrupted else { return startAndUpdate(call, first, second, by: end) }
         joinInterrupted(second, of: start.workflowID, updating) { run in
             guard let run else { return startAndUpdate(call, first, second, by: end) }
             let isNew = run.request.requestID.isExactly(first.requestID)

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralCluster
+@_spi(Injected) import RaftoralCluster
 import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralModel
@@ -56,6 +56,7 @@ final class RunOwnership {
         }
         runtime.onMessage = log("a run does not advance")
         runtime.onMisuse = log("a call of a workflow did nothing")
+        runtime.parksOverEvents = node.configuration.injectedBugs.contains(.parksOverEvents)
         runtime.onPark = { id in
             guard machine.engine.rules.readsStore, let run = machine.engine.run(id.index), run.swift.activeOwner != nil
             else {

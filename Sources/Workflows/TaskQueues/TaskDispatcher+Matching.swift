@@ -154,7 +154,8 @@ extension TaskDispatcher {
             release?()
             guard let tasks = weakTarget?.object, tasks.queues[queue.key] === queue else { return }
             if (try? result.get()) != .done { tasks.enqueueAgain(entry, mayStick: false, isFirst: true) }
-            if case .success = result { tasks.match(queue) } else { tasks.watched.insert(queue.key) }
+            if case .success = result { return tasks.match(queue) }
+            if !tasks.injectedBugs.contains(.forgetsFailedAdmissions) { tasks.watched.insert(queue.key) }
         }
     }
 }

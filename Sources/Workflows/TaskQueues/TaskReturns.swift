@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralCluster
+@_spi(Injected) import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages
@@ -38,7 +38,9 @@ final class TaskReturns {
     /// Returns false unless another group has the task's run. If that one is down, the task times out.
     func passOn(_ token: TaskToken, in namespace: Namespace.Number) -> Bool {
         let engine = machine.engine
-        let isHere = engine.namespaces[held: namespace]?.owns(token.workflowHash) ?? !engine.hasMoved(namespace)
+        let hasMoved =
+            engine.hasMoved(namespace) && !group.node.configuration.injectedBugs.contains(.keepsTasksOfMovedRuns)
+        let isHere = engine.namespaces[held: namespace]?.owns(token.workflowHash) ?? !hasMoved
         guard token.workflowHash != 0, !isHere else { return false }
         let target = GroupTarget.shardOfNumber(namespace, hash: token.workflowHash)
         let timeout = Nanoseconds.milliseconds(group.node.limits.node.proposalTimeoutMilliseconds)

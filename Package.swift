@@ -48,8 +48,9 @@ let imports: KeyValuePairs = [
         "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient ProtoJSON Engine Reactor Transfer Arguments FoundationEssentials Glibc",
     "CommandLine":
         "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Node Reactor ObjectStores Raftoral Transfer ClientCommands Arguments FoundationEssentials Glibc Synchronization",
+    "Auditor": "Protobuf TemporalMessages",
     "Simulator":
-        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Router Workflows Node Web Foundation Glibc",
+        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Router Workflows Node Web Transfer Auditor Foundation Glibc",
     "SimulatorName": "Simulator",
     "SimulatorCommand": "Simulator Arguments Foundation",
 ]

@@ -104,6 +104,7 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     private var compared: [GroupID: LogIndex] = [:]
     /// When a leader last took the time from the time of day, because no node knew it any more.
     private(set) var guessedTimeAt: Nanoseconds = 0
+    private var overload = (until: Nanoseconds(0), random: SeededRandom(seed: 0))
     private var logs: [GroupID: [Entry]] = [:]
     private(set) lazy var groups = GroupChecker(self)
     /// Only a cluster that may get several groups pays for their rules.
@@ -129,6 +130,10 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
         violation = Violation(invariant: invariant, detail: detail, step: world.stepCount, time: world.now)
         onViolation(invariant, detail)
     }
+
+    func overload(for time: Nanoseconds, seed: UInt64) { overload = (world.now + time, SeededRandom(seed: seed)) }
+
+    func isOverloaded(node: NodeID) -> Bool { world.now < overload.until && overload.random.chance(perMille: 333) }
 
     // MARK: - Lives
 

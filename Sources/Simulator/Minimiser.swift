@@ -1,4 +1,4 @@
-/// Shrinks the schedule of faults of a failing run while it still breaks the same rule.
+/// Shrinks the plan or the schedule of faults of a failing run while it still breaks the same rule.
 ///
 /// Delta debugging: leaves out halves, then quarters, and so on down to single faults, and keeps what is not needed left
 /// out. Each attempt is a whole run.
@@ -6,6 +6,10 @@ public func minimise(
     _ outcome: SimulationOutcome, _ options: SimulationOptions, attemptCountMax: Int = 200,
     report: (String) -> Void = { _ in }
 ) -> (options: SimulationOptions, outcome: SimulationOutcome) {
+    if var shrinker = Shrinker(outcome, options, attemptCountMax: 2 * attemptCountMax) {
+        shrinker.shrink(report: report)
+        return (shrinker.options, shrinker.outcome)
+    }
     guard let rule = outcome.violation?.invariant else { return (options, outcome) }
     var best = (options: options, outcome: outcome)
     var kept = outcome.schedule.indices.filter { !options.leftOut.contains($0) }

@@ -42,9 +42,10 @@ final class SimulatedMember {
     init(slot: Int, simulation: Simulation) {
         self.slot = slot
         self.simulation = simulation
-        host = "\(simulation.standbys == nil ? "n" : "s")\(slot + 1)"
+        let prefix = simulation.standbys == nil ? simulation.options.hostPrefix : "s"
+        host = "\(prefix)\(slot + 1)"
         log = EventLog(world: simulation.world)
-        random = simulation.world.random("\(simulation.standbys == nil ? "member" : "standby") \(slot)")
+        random = simulation.world.random("\(["n": "member", "s": "standby"][prefix] ?? prefix) \(slot)")
         disk = FaultDisk(seed: random.next())
         let drift = Int64(simulation.profile.driftPartsPerMillionMax)
         driftPartsPerMillion = drift == 0 ? 0 : Int64.random(in: -drift...drift, using: &random)
@@ -56,6 +57,8 @@ final class SimulatedMember {
     private var port: UInt16 = 7000
     /// The machine is gone for good.
     private(set) var isLost = false
+    /// Nothing starts the machine while this is set.
+    var isSwitchedOff = false
 
     var address: HostPort { HostPort(host: host, port: port) }
     var isUp: Bool { state == .running || state == .starting }
@@ -66,7 +69,7 @@ final class SimulatedMember {
     // MARK: - Life
 
     func start() {
-        guard !isLost, state == .empty || state == .down else { return }
+        guard !isLost, !isSwitchedOff, state == .empty || state == .down else { return }
         life += 1
         log.record("starts life \(life)")
         let world = simulation.world
@@ -227,6 +230,7 @@ final class SimulatedMember {
 
     func jumpClock(by milliseconds: Int64) {
         log.record("clock jumps by \(milliseconds) ms")
+        wallOffsetMilliseconds += milliseconds
         loop?.wallOffsetMilliseconds += milliseconds
     }
 

@@ -27,6 +27,8 @@ final class SimulatedNetwork {
     var chunkPerMille = 100
     /// Bytes on the way, or not yet read, beyond which a sender waits.
     var windowByteCount = 256 << 10
+    /// New connections of these hosts to an address reach another one, as while a name server is out of date.
+    var detour: (from: HostPort, to: HostPort, hosts: Set<String>)?
 
     struct Direction: Hashable {
         let from: String
@@ -181,6 +183,7 @@ final class SimulatedNetwork {
         _ completion: @escaping (Result<any Connection, NetworkError>) -> Void
     ) {
         let attempt = Attempt(loop: loop, completion: completion)
+        let address = detour.flatMap { $0.from == address && $0.hosts.contains(loop.host) ? $0.to : nil } ?? address
         world.schedule(after: timeout) { attempt.end(.failure(.timedOut(address))) }
         world.schedule(after: latency(loop.host, address.host)) { [self] in
             arrive(attempt, from: loop, at: address)

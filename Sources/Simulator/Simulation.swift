@@ -232,7 +232,7 @@ final class Simulation {
         awaitRecovery(ofArchive: false)
     }
 
-    private func awaitRecovery(ofArchive: Bool = true) {
+    func awaitRecovery(ofArchive: Bool = true) {
         let hasRecovered = pass(.seconds(options.recoverySeconds)) {
             switchOffRemoved()
             replaceDamaged()
@@ -474,6 +474,7 @@ final class Simulation {
 
 /// Runs one seed.
 public func simulate(_ options: SimulationOptions) -> SimulationOutcome {
+    if let plan = options.plan { return Examination(plan, options).run() }
     if let story = options.onlyFounding { return EqualNodes(options).run(story) }
     if let story = options.onlyFailover { return Failover(story, options).run() }
     var outcome = Simulation(options).run()

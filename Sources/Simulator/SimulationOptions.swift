@@ -71,10 +71,22 @@ public struct SimulationOptions: Sendable {
     var groupStory: (any Story)?
     /// Whether most nodes have tiny caches, each another one.
     var variesCaches = true
+    /// The run carries out this plan for the auditor, in place of the other workloads and of the schedule of faults.
+    package var plan: Plan?
+    /// False: an `ExpectedFailure` fails the run like any other.
+    package var expectsFailures = true
+    /// The names of the machines begin with it.
+    var hostPrefix = "n"
 
     public init(seed: UInt64) { self.seed = seed }
 
     var hasGroups: Bool { usesGroups || groupProfile != nil }
+
+    /// - Parameter features: nil if the seed chooses them.
+    /// - Parameter groups: whether the cluster has several; nil if the seed decides.
+    package mutating func drawPlan(features: Set<Feature>? = nil, groups: Bool? = nil) {
+        plan = Planner.plan(seed: seed, features: features, shards: groups)
+    }
 
     /// Gives a quarter of the seeds several groups. These are others than those that `drawArchive` changes.
     package mutating func drawGroups() {

@@ -12,6 +12,8 @@ public struct SimulationOutcome: Sendable {
     public var schedule: [Fault]
     /// The last events of each node.
     public var tails: [(host: String, lines: [String])]
+    /// Nil unless the run had a plan.
+    package var examined: ExaminationReport?
 
     public var isPassed: Bool { violation == nil }
 }

@@ -3,6 +3,13 @@ extension SimulationOutcome {
     public var line: String {
         let verdict = isPassed ? "passed" : "FAILED"
         let s = statistics
+        if let examined {
+            return
+                "seed \(seed) \(verdict) trace \(String(traceHash, radix: 16)) virtual \(virtualTime / 1_000_000) ms "
+                + "actions \(examined.plan.steps.count) calls \(examined.callCount) runs \(s.executionsStarted) "
+                + "entries \(s.entries) leaders \(s.leaders) faults \(s.faults) splits \(s.splits)"
+                + examined.expectedFailures.map { ", expected: \($0)" }.joined()
+        }
         return "seed \(seed) \(verdict) trace \(String(traceHash, radix: 16)) steps \(stepCount) "
             + "virtual \(virtualTime / 1_000_000) ms workflows \(s.workflowsEnded)/\(s.workflowsStarted) variables "
             + "\(s.variableOperations) (\(s.unknownOutcomes) unknown) sdk "
@@ -30,7 +37,8 @@ extension SimulationOutcome {
     /// What is to be known of a failed run: the rule, its faults but for those in `leftOut`, the last events of each machine.
     public func report(leftOut: Set<Int> = []) -> String {
         var lines = ["", "seed \(seed) failed: \(violation.map(\.description) ?? "")"]
-        lines.append("  faults, by their time after the first:")
+        lines.append(examined == nil ? "  faults, by their time after the first:" : "  the plan, for --plan:")
+        lines += examined?.plan.description.split(separator: "\n").map { "    " + $0 } ?? []
         for (index, fault) in schedule.enumerated() where !leftOut.contains(index) { lines.append("    \(fault)") }
         for tail in tails {
             lines.append("  last events of \(tail.host):")

@@ -1,3 +1,4 @@
+import RaftoralAuditor
 import RaftoralEngine
 import RaftoralTemporalMessages
 
@@ -127,25 +128,4 @@ extension WorkerWorkflow.Input {
     }
 
     var text: String { numbers.map(String.init).joined(separator: " ") }
-}
-
-extension Temporal {
-    /// `temporal.api.common.v1.Payloads` with one text.
-    static func payloads(text: String) -> [UInt8] {
-        Temporal.Payloads(payloads: [
-            Temporal.Payload(metadata: ["encoding": Array("binary/plain".utf8)], data: Array(text.utf8))
-        ]).encoded()
-    }
-
-    static func text(of payloads: [UInt8]) -> String {
-        let decoded = try? Temporal.Payloads(decoding: payloads)
-        return decoded?.payloads.first.map { String(decoding: $0.data, as: UTF8.self) } ?? ""
-    }
-
-    /// The events of a `temporal.api.history.v1.History`; none when the bytes are not one.
-    static func events(of history: [UInt8]) -> [Temporal.HistoryEvent] {
-        guard let log = RaftoralEngine.EventLog(history), log.count > 0 else { return [] }
-        let events = (1...log.count).compactMap(log.event)
-        return events.count == Int(log.count) ? events : []
-    }
 }

@@ -30,6 +30,22 @@ struct SimulatorCommand: ProgramCommand {
     @Flag(help: "No faults.")
     var calm = false
 
+    @Flag(
+        help: "Whether a seed is a random plan that the auditor judges. (default: 3 of 4 seeds, unless a flag chooses)")
+    var audited: Bool?
+
+    @Option(help: "Only plans with these features, with commas between them: \(Feature.allCases.map(\.rawValue)).")
+    var features = ""
+
+    @Option(help: "Carry out the plan in this file, as a failure prints it. The seed decides the timing.")
+    var plan: String?
+
+    @Flag(help: "Let a known fault of an open issue fail its seed.")
+    var strict = false
+
+    @Flag(help: "List the marks that no seed has reached, and the features that never met on one workflow.")
+    var coverage = false
+
     @Flag(help: "Also run Temporal workers.")
     var workers = true
 
@@ -120,6 +136,12 @@ struct SimulatorCommand: ProgramCommand {
         if let name = scenarios.split(separator: ",").first(where: { ScenarioKind(named: $0) == nil }) {
             throw UsageError("there is no scenario '\(name)'")
         }
+        if let name = features.split(separator: ",").first(where: { Feature(rawValue: String($0)) == nil }) {
+            throw UsageError("there is no feature '\(name)'")
+        }
+        if let plan, givenPlan == nil {
+            throw UsageError("cannot read a plan from \(plan): copy the lines below 'the plan' of a failure into it")
+        }
         if count == 0 { throw UsageError("--count is at least 1") }
     }
 
@@ -148,8 +170,29 @@ struct SimulatorCommand: ProgramCommand {
 
     // MARK: - Seeds
 
+    private var givenPlan: Plan? {
+        plan.flatMap { try? String(contentsOfFile: $0, encoding: .utf8) }.flatMap(Plan.init)
+    }
+
+    /// Whether a flag asks for a workload, a cluster or faults that plans do not have.
+    private var choosesOtherWork: Bool {
+        [
+            calm, !workers, onlyWorkers, onlyScenarios, onlyRetention, onlyMoves, groupStories, onlyFailovers,
+            equalNodes,
+            speed, churn, archive != nil, seconds != nil, nodes != 3, !faults.isEmpty, !scenarios.isEmpty,
+        ].contains(true)
+    }
+
     private func options(seed: UInt64) -> SimulationOptions {
         var options = SimulationOptions(seed: seed)
+        if events { options.traceSink = { say($0) } }
+        options.expectsFailures = !strict
+        options.plan = givenPlan
+        if plan == nil, audited ?? (!features.isEmpty || !choosesOtherWork && seed % 4 == 9) {
+            let chosen = features.split(separator: ",").compactMap { Feature(rawValue: String($0)) }
+            options.drawPlan(features: chosen.isEmpty ? nil : Set(chosen), groups: shards ?? groups)
+        }
+        if options.plan != nil { return options }
         if let shards { options.usesShards = shards } else { options.drawShards() }
         if let groups = shards == true ? true : groups {
             options.usesGroups = groups
@@ -194,21 +237,24 @@ struct SimulatorCommand: ProgramCommand {
         if !scenarios.isEmpty { options.playOnly(scenarios.split(separator: ",").compactMap(ScenarioKind.init)) }
         let kinds = faults.split(separator: ",").compactMap { Fault.Kind(rawValue: String($0)) }
         if !kinds.isEmpty { options.weights = Dictionary(uniqueKeysWithValues: Set(kinds).map { ($0, 1) }) }
-        if events { options.traceSink = { say($0) } }
         return options
     }
 
     private func runAll(_ seeds: Range<UInt64>) -> UInt64 {
         var failed: UInt64 = 0
+        var marks: Set<String> = []
+        markObserver = { marks.insert($0.description) }
         for seed in seeds {
             let options = options(seed: seed)
             let (outcome, cost) = measure(options)
             say("\(cost)")
+            say(Coverage.line(of: outcome, marks: marks))
+            marks = []
             say(outcome.line)
             if outcome.isPassed { continue }
             failed += 1
             if minimise {
-                say("seed \(seed) fails; looking for the faults that it takes …")
+                say("seed \(seed) fails; looking for what it takes …")
                 sayMinimised(outcome, options)
             } else {
                 say(outcome.report(leftOut: []))
@@ -223,29 +269,12 @@ struct SimulatorCommand: ProgramCommand {
     }
 
     private func superviseAll(_ seeds: Range<UInt64>) -> UInt64 {
-        var flags = ["--nodes", "\(nodes)"]
-        if let seconds { flags += ["--seconds", "\(seconds)"] }
-        if speed { flags.append("--speed") }
-        if calm { flags.append("--calm") }
-        if churn { flags.append("--churn") }
-        if !workers { flags.append("--no-workers") }
-        if onlyWorkers { flags.append("--only-workers") }
-        if onlyScenarios { flags.append("--only-scenarios") }
-        if onlyRetention { flags.append("--only-retention") }
-        if onlyMoves { flags.append("--only-moves") }
-        if onlyFailovers { flags.append("--only-failovers") }
-        if equalNodes { flags.append("--equal-nodes") }
-        if let archive { flags.append(archive ? "--archive" : "--no-archive") }
-        if let groups { flags.append(groups ? "--groups" : "--no-groups") }
-        if let shards { flags.append(shards ? "--shards" : "--no-shards") }
-        if !scenarios.isEmpty { flags += ["--scenarios", scenarios] }
-        if groupStories { flags.append("--group-stories") }
-        if !faults.isEmpty { flags += ["--faults", faults] }
-        if events { flags.append("--events") }
-        if minimise { flags.append("--minimise") }
+        // Each process gets the flags of this one. Its own seeds follow them, and so count.
+        let flags = Array(CommandLine.arguments.dropFirst())
         let supervisor = Supervisor(seeds, flags: flags, printsVerdicts: trace)
         supervisor.run(processCount: processCount)
         say(supervisor.cost.summary(supervisor.duration, seedCount: supervisor.doneCount))
+        for line in supervisor.coverage.summary(inDetail: coverage) { say(line) }
         return supervisor.failedCount
     }
 
@@ -267,7 +296,8 @@ struct SimulatorCommand: ProgramCommand {
         let outcome = simulate(options)
         let cost = Cost(
             processorSeconds: Cost.processorSeconds - before, virtualSeconds: Double(outcome.virtualTime) / 1e9,
-            workflows: outcome.statistics.workflowsEnded, variables: outcome.statistics.variableOperations)
+            workflows: outcome.statistics.workflowsEnded, variables: outcome.statistics.variableOperations,
+            calls: outcome.examined?.callCount ?? 0)
         return (outcome, cost)
     }
 

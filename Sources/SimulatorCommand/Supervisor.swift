@@ -15,6 +15,7 @@ final class Supervisor: Sendable {
     nonisolated(unsafe) private(set) var doneCount: UInt64 = 0
     nonisolated(unsafe) private(set) var failedCount: UInt64 = 0
     nonisolated(unsafe) private(set) var cost = Cost()
+    nonisolated(unsafe) private(set) var coverage = Coverage()
     /// Of real time, in seconds.
     nonisolated(unsafe) private(set) var duration = 0.0
 
@@ -49,9 +50,10 @@ final class Supervisor: Sendable {
     private func runBatch(_ batch: Range<UInt64>) {
         var next = batch.lowerBound
         while next < batch.upperBound {
-            let arguments = ["--in-process", "--seed", "\(next)", "--count", "\(batch.upperBound - next)"] + flags
+            let arguments = flags + ["--in-process", "--seed", "\(next)", "--count", "\(batch.upperBound - next)"]
             let result = Child.run(arguments) { line in
                 if let cost = Cost(line) { return lock.withLock { self.cost += cost } }
+                if lock.withLock({ coverage.add(line) }) { return }
                 let hasFailed = line.hasPrefix("seed \(next) FAILED")
                 let isVerdict = hasFailed || line.hasPrefix("seed \(next) passed")
                 if isVerdict { next += 1 }
@@ -84,6 +86,8 @@ struct Cost: CustomStringConvertible {
     var virtualSeconds = 0.0
     var workflows = 0
     var variables = 0
+    /// The calls of the clients and workers of plans.
+    var calls = 0
 
     /// Of this process so far.
     static var processorSeconds: Double {
@@ -95,13 +99,16 @@ struct Cost: CustomStringConvertible {
     private static let prefix = "cost"
 
     /// How one process tells it to the other.
-    var description: String { "\(Self.prefix) \(processorSeconds) \(virtualSeconds) \(workflows) \(variables)" }
+    var description: String {
+        "\(Self.prefix) \(processorSeconds) \(virtualSeconds) \(workflows) \(variables) \(calls)"
+    }
 
     static func += (left: inout Cost, right: Cost) {
         left.processorSeconds += right.processorSeconds
         left.virtualSeconds += right.virtualSeconds
         left.workflows += right.workflows
         left.variables += right.variables
+        left.calls += right.calls
     }
 
     /// `duration`: of real time, in seconds.
@@ -112,7 +119,7 @@ struct Cost: CustomStringConvertible {
             + "\(text(processorSeconds)) s of processor time: \(text(virtual / max(processorSeconds, 1e-9), 0)) times "
             + "real time on one core, \(text(virtual / max(duration, 1e-9), 0)) on all; load per virtual second: "
             + "\(text(Double(workflows) / virtual)) workflows, \(text(Double(variables) / virtual)) operations on "
-            + "variables"
+            + "variables; \(calls) calls of plans"
     }
 }
 
@@ -120,12 +127,13 @@ extension Cost {
     /// Nil when the line is not of a cost.
     init?(_ line: String) {
         let parts = line.split(separator: " ")
-        guard parts.count == 5, parts[0] == Self.prefix, let processor = Double(parts[1]),
+        guard parts.count == 6, parts[0] == Self.prefix, let processor = Double(parts[1]),
             let virtual = Double(parts[2]),
-            let workflows = Int(parts[3]), let variables = Int(parts[4])
+            let workflows = Int(parts[3]), let variables = Int(parts[4]), let calls = Int(parts[5])
         else { return nil }
         self.init(
-            processorSeconds: processor, virtualSeconds: virtual, workflows: workflows, variables: variables)
+            processorSeconds: processor, virtualSeconds: virtual, workflows: workflows, variables: variables,
+            calls: calls)
     }
 }
 

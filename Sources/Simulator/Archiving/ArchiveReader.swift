@@ -66,6 +66,18 @@ struct ArchiveReader {
         }
     }
 
+    /// Returns why `archive extract` does not reach this time.
+    func problem(restoringTo milliseconds: Int64, _ limits: Limits) -> String? {
+        problem {
+            let network = SimulatedNetwork(world: world)
+            let environment = loop.environment(network: network.interface(of: loop), disk: FaultDisk(), randomSeed: 1)
+            let outcome = try await Extraction.run(
+                chain: chain, target: .end, out: "/extract.sqlite", machines: Node.machines(limits: limits),
+                environment: environment, limits: limits)
+            return outcome.point.milliseconds < milliseconds ? "an extract ends at \(outcome.point)" : nil
+        }
+    }
+
     /// Returns the first problem that `archive verify` reports.
     func verify() -> String? {
         problem {

@@ -34,6 +34,7 @@ final class SimulatedBucket {
     var holds: (_ host: String, _ name: String) -> Bool = { _, _ in false }
     var didCreate: (_ name: String, _ content: [UInt8]) -> Void = { _, _ in }
     var didDelete: (_ name: String) -> Void = { _ in }
+    private(set) var hasLostObjects = false
     private(set) var held: [() -> Void] = []
     private let world: SimulatedWorld
     private var random: SeededRandom
@@ -46,6 +47,12 @@ final class SimulatedBucket {
         let requests = held
         (held, holds) = ([], { _, _ in false })
         for request in requests { request() }
+    }
+
+    /// Breaks the store's promise. Nobody hears of it.
+    func lose(_ name: String) {
+        objects[name] = nil
+        hasLostObjects = true
     }
 
     func names(under prefix: String) -> [String] { objects.keys.filter { $0.hasPrefix(prefix) }.sorted() }

@@ -168,6 +168,16 @@ final class SimulatedGroups {
             groupID: source, namespaces: names, nodeIDs: new.nodeIDs, requestID: new.requestID, halves: halves)
     }
 
+    /// Asks once to move or to halve a shard of `default`, and soon afterwards perhaps to abort that.
+    func splitDefault(halves: Bool, isAborted: Bool) {
+        guard freeSpares.count >= profile.nodeCount else { return }
+        ask(splitting([defaultNamespace], of: anyOwner(), halves: halves))
+        guard isAborted else { return }
+        simulation.world.schedule(after: .milliseconds(random.drawLogarithmic(5...1_000))) { [unowned self] in
+            if let plan = membership.groups.last { ask(AbortSplitRequest(groupID: plan.groupID)) }
+        }
+    }
+
     /// Asks any node once. The membership shows what has come of it.
     func ask<Request: MethodRequest>(_ request: Request) {
         guard let asked = random.pick(simulation.active.filter { $0.node != nil }) else { return }

@@ -118,10 +118,3 @@ extension Temporal.PollWorkflowTaskQueueResponse {
             taskToken: taskToken, commands: commands.map { Temporal.Command(attributes: $0) }, namespace: "default")
     }
 }
-
-extension Temporal.HistoryEvent {
-    /// Nil: it is no signal.
-    var signalName: String? {
-        if case .workflowExecutionSignaledEventAttributes(let signal) = attributes { signal.signalName } else { nil }
-    }
-}

@@ -1,0 +1,150 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// Judges a cluster by what its clients and workers have seen. It knows the public API, and nothing of the engine.
+///
+/// Callers note their calls and tasks as they happen. `audit` compares those notes with the histories of all runs.
+package final class Auditor {
+    /// A query's answer: the signals that the run's code had seen.
+    struct Reading {
+        let runID: String
+        let signals: Set<String>
+        let askedAt: Nanoseconds
+    }
+
+    package private(set) var findings: [Finding] = []
+    package var onFinding: (Finding) -> Void = { _ in }
+    private(set) var calls: [Call] = []
+    private(set) var decisions: [String: Decision] = [:]
+    private(set) var attempts: [Attempt] = []
+    private(set) var readings: [Reading] = []
+    /// The workflow ids of the runs that anybody has heard of.
+    private(set) var knownRuns: [String: String] = [:]
+    private(set) var deletedRunIDs: Set<String> = []
+    /// The ended runs that were read before their deletion.
+    private var savedRuns: [Run] = []
+    /// Workflow ids with events that nobody has read and that are gone. Something may have happened there unseen.
+    private(set) var incompleteIDs: Set<String> = []
+    /// Workflow ids that an operator has taken back to an earlier state. Their steps may happen again.
+    private(set) var revivedIDs: Set<String> = []
+    /// Workflow ids whose activities an operator has sent back to their first attempts.
+    private(set) var restartedIDs: Set<String> = []
+    /// Nil while all schedules have had a policy that allows overlaps.
+    package var exclusiveSchedule: String?
+    /// The reasons with which schedules terminate runs are the server's.
+    package var schedulesTerminate = false
+    private var values: [String: [UInt64: [UInt8]]] = [:]
+
+    package init() {}
+
+    /// Each rule has at most one finding.
+    package func report(_ rule: Rule, _ detail: @autoclosure () -> String) {
+        guard !findings.contains(where: { $0.rule == rule }) else { return }
+        let finding = Finding(rule: rule, detail: detail())
+        findings.append(finding)
+        onFinding(finding)
+    }
+
+    // MARK: - Notes
+
+    package func call(_ kind: Effect.Kind, _ tag: String, on workflowID: String?) -> Call {
+        let call = Call(Effect(kind, tag), on: workflowID)
+        calls.append(call)
+        return call
+    }
+
+    package func note(_ decision: Decision, tag: String) { decisions[tag] = decision }
+    package func note(_ attempt: Attempt) { attempts.append(attempt) }
+    package func note(runID: String, of workflowID: String) { knownRuns[runID] = workflowID }
+
+    package func note(signals: [String], in runID: String, askedAt time: Nanoseconds) {
+        readings.append(Reading(runID: runID, signals: Set(signals), askedAt: time))
+    }
+
+    package func note(_ value: [UInt8], revision: UInt64, of key: String) {
+        guard let other = values[key, default: [:]].updateValue(value, forKey: revision), other != value else { return }
+        let texts = [other, value].map { String(decoding: $0, as: UTF8.self) }
+        report(.revisionsAreUnique, "revision \(revision) of variable \(key) has the values \(texts)")
+    }
+
+    package func willDelete(_ run: Run) {
+        guard deletedRunIDs.insert(run.runID).inserted else { return }
+        if run.isOpen { incompleteIDs.insert(run.workflowID) } else { savedRuns.append(run) }
+    }
+
+    package func willDeleteUnread(_ workflowID: String) {
+        incompleteIDs.insert(workflowID)
+        revivedIDs.insert(workflowID)
+    }
+
+    package func willRevive(_ workflowID: String) { willDeleteUnread(workflowID) }
+    package func willRestartActivities(of workflowID: String) { restartedIDs.insert(workflowID) }
+
+    /// A restore or a promotion has lost the last moments of the cluster. What happened in them may happen again.
+    package func timeHasGoneBack() {
+        for call in calls { call.mustAct = false }
+        // A deletion may be undone, or be in the backup.
+        for run in savedRuns { incompleteIDs.insert(run.workflowID) }
+        (attempts, readings, knownRuns, savedRuns) = ([], [], [:], [])
+    }
+
+    // MARK: - The audit
+
+    /// - Parameter stored: all runs of the namespace, at a time when none changes.
+    package func audit(_ stored: [Run]) {
+        let evidence = evidence(stored)
+        checkCalls(evidence)
+        checkRuns(evidence)
+        checkSteps(evidence)
+        checkDecisions(evidence)
+        checkMessages(evidence)
+        checkChildren(evidence)
+        checkTerminations(evidence)
+        checkPauses(evidence)
+        checkSchedule(evidence)
+    }
+
+    func evidence(_ stored: [Run]) -> Evidence {
+        let storedIDs = Set(stored.map(\.runID))
+        return Evidence(stored + savedRuns.filter { !storedIDs.contains($0.runID) })
+    }
+}
+
+/// All histories that are known, in the order in which their runs began.
+struct Evidence {
+    /// A place where a call has acted. Copies that a reset has made are `isInherited`.
+    struct Trace {
+        let run: Run
+        let event: Temporal.HistoryEvent
+        let isInherited: Bool
+    }
+
+    let runs: [Run]
+    private let runsOfWorkflows: [String: [Run]]
+    private let places: [String: Int]
+    private var traces: [Effect: [Trace]] = [:]
+
+    init(_ all: [Run]) {
+        runs = all.filter { !$0.events.isEmpty }.sorted {
+            ($0.beginTime, $0.end?.time ?? .max, $0.runID) < ($1.beginTime, $1.end?.time ?? .max, $1.runID)
+        }
+        runsOfWorkflows = Dictionary(grouping: runs, by: \.workflowID)
+        places = Dictionary(runs.enumerated().map { ($1.runID, $0) }) { first, _ in first }
+        for run in runs {
+            let begin =
+                run.origin.map { Effect(.reset, $0.reason) } ?? (run.beginsChain ? Effect(.start, run.tag) : nil)
+            if let begin {
+                traces[begin, default: []].append(Trace(run: run, event: run.events[0], isInherited: false))
+            }
+            for event in run.events {
+                guard let effect = Effect(of: event) else { continue }
+                traces[effect, default: []].append(Trace(run: run, event: event, isInherited: run.isInherited(event)))
+            }
+        }
+    }
+
+    subscript(runID: String) -> Run? { places[runID].map { runs[$0] } }
+
+    func runs(of workflowID: String) -> [Run] { runsOfWorkflows[workflowID] ?? [] }
+    func traces(of effect: Effect) -> [Trace] { traces[effect] ?? [] }
+}

@@ -1,0 +1,112 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// What a call leaves in a history. Each call has a tag of its own, which it puts into its request.
+package struct Effect: Hashable, CustomStringConvertible {
+    package enum Kind {
+        case start, signal, update, cancellation, termination, pause, unpause, reset
+        /// The completion of a workflow task.
+        case decision
+        /// The result of an activity.
+        case result
+    }
+
+    let kind: Kind
+    let tag: String
+
+    package init(_ kind: Kind, _ tag: String) { (self.kind, self.tag) = (kind, tag) }
+
+    package var description: String { "\(kind) \(tag)" }
+
+    /// Returns nil for an event that no call has caused.
+    init?(of event: Temporal.HistoryEvent) {
+        switch event.attributes {
+        case .workflowExecutionSignaledEventAttributes(let signal): self.init(.signal, signal.signalName)
+        case .workflowExecutionUpdateAcceptedEventAttributes(let update): self.init(.update, update.protocolInstanceID)
+        case .workflowExecutionCancelRequestedEventAttributes(let request): self.init(.cancellation, request.cause)
+        case .workflowExecutionTerminatedEventAttributes(let end): self.init(.termination, end.reason)
+        case .workflowExecutionPausedEventAttributes(let pause): self.init(.pause, pause.reason)
+        case .workflowExecutionUnpausedEventAttributes(let end): self.init(.unpause, end.reason)
+        case .workflowTaskCompletedEventAttributes(let task): self.init(.decision, task.identity)
+        case .activityTaskCompletedEventAttributes(let end): self.init(.result, Temporal.text(of: end.result))
+        default: return nil
+        }
+    }
+}
+
+/// A call that writes, with all its repetitions, as its caller knows it.
+package final class Call {
+    let effect: Effect
+    /// Nil: it selects its workflows by a filter, and may act once on each.
+    let workflowID: String?
+    /// False: its success does not say that it has acted, as with a second request to cancel.
+    package var mustAct = true
+    /// Somebody has sent it again on purpose, after its outcome was known.
+    package var isRepeated = false
+    /// For a reset: whether it reapplies signals.
+    package var keepsSignals = false
+    /// For a reset: whether it is a repair without consent to repeat steps.
+    package var keepsSteps = false
+    private(set) var sentCount = 0
+    private var refusedCount = 0
+    private(set) var acknowledgedAt: Nanoseconds?
+
+    init(_ effect: Effect, on workflowID: String?) { (self.effect, self.workflowID) = (effect, workflowID) }
+
+    package func willSend() { sentCount += 1 }
+    package func wasRefused() { refusedCount += 1 }
+    package func wasAcknowledged(at time: Nanoseconds) { acknowledgedAt = acknowledgedAt ?? time }
+
+    /// No copy has succeeded, or may yet.
+    var isRefused: Bool { refusedCount == sentCount }
+}
+
+/// An attempt of an activity that a worker has received.
+package struct Attempt {
+    let workflowID: String
+    let activityID: String
+    let number: Int32
+    let startTime: Int64
+
+    package init(_ task: Temporal.PollActivityTaskQueueResponse) {
+        workflowID = task.workflowExecution?.workflowID ?? ""
+        activityID = task.activityID
+        number = task.attempt
+        startTime = task.startedTime?.inMilliseconds ?? 0
+    }
+}
+
+/// What a worker knew and answered in a workflow task.
+package struct Decision {
+    let digest: HistoryDigest
+    /// The events that its commands must cause, of those that begin steps.
+    let steps: [Temporal.EventType]
+
+    package init(digest: HistoryDigest, commands: [Temporal.Command.Attributes]) {
+        self.digest = digest
+        steps = commands.compactMap {
+            switch $0 {
+            case .scheduleActivityTaskCommandAttributes: .activityTaskScheduled
+            case .startTimerCommandAttributes: .timerStarted
+            case .startChildWorkflowExecutionCommandAttributes: .startChildWorkflowExecutionInitiated
+            case .signalExternalWorkflowExecutionCommandAttributes: .signalExternalWorkflowExecutionInitiated
+            case .requestCancelExternalWorkflowExecutionCommandAttributes:
+                .requestCancelExternalWorkflowExecutionInitiated
+            case .scheduleNexusOperationCommandAttributes: .nexusOperationScheduled
+            case .recordMarkerCommandAttributes: .markerRecorded
+            case .modifyWorkflowPropertiesCommandAttributes: .workflowPropertiesModified
+            case .upsertWorkflowSearchAttributesCommandAttributes: .upsertWorkflowSearchAttributes
+            case .requestCancelActivityTaskCommandAttributes: .activityTaskCancelRequested
+            default: nil
+            }
+        }
+    }
+
+    static func isEffectOfCommand(_ event: Temporal.HistoryEvent) -> Bool {
+        event.beginsStep
+            || [
+                .markerRecorded, .workflowPropertiesModified, .upsertWorkflowSearchAttributes,
+                .activityTaskCancelRequested,
+            ].contains(event.eventType)
+    }
+}

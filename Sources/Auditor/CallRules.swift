@@ -1,0 +1,98 @@
+import RaftoralTemporalMessages
+
+// Durable and Once: the calls of clients and workers against the histories.
+extension Auditor {
+    /// For this long the runs of a chain recognize a signal of an earlier one. A wrong clock can shorten it, so event times count.
+    private static let rememberedMilliseconds: Int64 = 60_000
+
+    func checkCalls(_ evidence: Evidence) {
+        for call in calls {
+            let traces = evidence.traces(of: call.effect)
+            if call.isRefused, let trace = traces.first {
+                report(.refusedNeverActs, "\(call.effect) is in \(trace.run.name)")
+            }
+            if traces.isEmpty, call.mustAct, call.acknowledgedAt != nil, let id = call.workflowID,
+                !incompleteIDs.contains(id)
+            {
+                report(.acknowledgedActs, "no run of \(id) has \(call.effect)")
+            }
+            for (place, later) in traces.enumerated() {
+                for earlier in traces[..<place] where isDoubled(call, earlier, later, evidence) {
+                    report(
+                        call.effect.kind == .update ? .updatesActOnce : .actsOnce,
+                        "\(call.effect), sent \(call.sentCount) times, is event \(earlier.event.eventID) of "
+                            + "\(earlier.run.name), and event \(later.event.eventID) of run \(later.run.runID)")
+                }
+            }
+            if call.keepsSignals { for trace in traces { checkSignals(keptBy: trace.run, evidence) } }
+        }
+        checkReadings(evidence)
+    }
+
+    /// A repetition may act again where the cluster no longer remembers the id of its request, as the manual states.
+    private func isDoubled(_ call: Call, _ earlier: Evidence.Trace, _ later: Evidence.Trace, _ evidence: Evidence)
+        -> Bool
+    {
+        let (first, second, kind) = (earlier.run, later.run, call.effect.kind)
+        guard first.workflowID == second.workflowID, !revivedIDs.contains(first.workflowID) else { return false }
+        // A run remembers only its newest pause.
+        if first.runID == second.runID { return call.sentCount == 1 || kind != .pause && kind != .unpause }
+        guard !earlier.isInherited, !later.isInherited else { return false }
+        switch kind {
+        case .decision, .result: return true
+        case .update:
+            // A reset admits again the updates after its point.
+            return first.origin == nil && second.origin == nil && !call.isRepeated
+        case .start, .reset:
+            let isBetween = { (run: Run) in
+                run.runID != first.runID && run.runID != second.runID
+                    && (first.beginTime...second.beginTime).contains(run.beginTime)
+            }
+            return call.sentCount == 1 && call.workflowID != nil
+                || !evidence.runs(of: first.workflowID).contains(where: isBetween)
+                    && !deletedRunIDs.contains(first.runID) && !incompleteIDs.contains(first.workflowID)
+        case .signal:
+            return call.sentCount == 1
+                || first.start.firstExecutionRunID == second.start.firstExecutionRunID
+                    && later.event.time - earlier.event.time < Self.rememberedMilliseconds
+                    && !evidence.runs(of: first.workflowID).contains { $0.origin != nil }
+                    && !incompleteIDs.contains(first.workflowID)
+        case .cancellation, .termination, .pause, .unpause: return call.sentCount == 1 && call.workflowID != nil
+        }
+    }
+
+    private func checkSignals(keptBy run: Run, _ evidence: Evidence) {
+        guard let base = run.origin.flatMap({ evidence[$0.baseRunID] }), !revivedIDs.contains(run.workflowID) else {
+            return
+        }
+        let kept = Set(run.events.compactMap(\.signalName))
+        guard let lost = base.events.compactMap(\.signalName).first(where: { !kept.contains($0) }) else { return }
+        report(.resetsKeepSignals, "\(run.name) lacks signal \(lost) of run \(base.runID)")
+    }
+
+    private func checkReadings(_ evidence: Evidence) {
+        for reading in readings {
+            for call in calls where call.effect.kind == .signal && !reading.signals.contains(call.effect.tag) {
+                guard let time = call.acknowledgedAt, time < reading.askedAt, call.mustAct, call.sentCount == 1,
+                    let trace = evidence.traces(of: call.effect).first(where: { $0.run.runID == reading.runID }),
+                    !revivedIDs.contains(trace.run.workflowID)
+                else { continue }
+                report(.readsAreCurrent, "a query of \(trace.run.name) misses \(call.effect)")
+            }
+        }
+    }
+
+    func checkRuns(_ evidence: Evidence) {
+        for (runID, id) in knownRuns.sorted(by: <)
+        where evidence[runID] == nil && !deletedRunIDs.contains(runID) && !revivedIDs.contains(id) {
+            report(.runsStay, "run \(runID) of \(id) is gone")
+        }
+        var previous: [String: Run] = [:]
+        for run in evidence.runs where !revivedIDs.contains(run.workflowID) {
+            guard let earlier = previous.updateValue(run, forKey: run.workflowID),
+                earlier.end?.time ?? .max > run.beginTime
+            else { continue }
+            report(.oneOpenRun, "\(run.name) begins while run \(earlier.runID) is open")
+        }
+    }
+}

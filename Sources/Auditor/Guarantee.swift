@@ -1,0 +1,61 @@
+/// What Raftoral promises. The auditor's rules belong to these.
+package enum Guarantee: String, Sendable {
+    case durable = "Durable"
+    case once = "Once"
+    case steps = "Steps"
+    case history = "History"
+    case messages = "Messages"
+    case shards = "Shards"
+    case progress = "Progress"
+    case honestStatus = "Honest status"
+    case oneCluster = "One cluster"
+    case restorable = "Restorable"
+    case noSurprises = "No surprises"
+    case noPoison = "No poison"
+}
+
+package struct Rule: Hashable, Sendable, CustomStringConvertible {
+    package let guarantee: Guarantee
+    private let text: String
+
+    private init(_ guarantee: Guarantee, _ text: String) { (self.guarantee, self.text) = (guarantee, text) }
+
+    package var description: String { "\(guarantee.rawValue), \(text)" }
+
+    package static let acknowledgedActs = Rule(.durable, "an acknowledged call has acted")
+    package static let runsStay = Rule(.durable, "only a deletion removes a run")
+    package static let resetsKeepSignals = Rule(.durable, "a reset keeps the signals of its base")
+    package static let readsAreCurrent = Rule(.durable, "a query sees what was acknowledged before it")
+    package static let actsOnce = Rule(.once, "a call acts once")
+    package static let updatesActOnce = Rule(.once, "an update acts in one run")
+    package static let refusedNeverActs = Rule(.once, "a refused call never acts")
+    package static let oneOpenRun = Rule(.once, "a workflow id has one open run")
+    package static let attemptsRunOnce = Rule(.steps, "an attempt runs once")
+    package static let recordedStepsRest = Rule(.steps, "a recorded step never runs again")
+    package static let decisionsFollowHistory = Rule(.history, "a worker decides by the stored history")
+    package static let commandsAreRecorded = Rule(.history, "the history has the commands of each task")
+    package static let revisionsAreUnique = Rule(.history, "a revision names one value")
+    package static let messagesArriveOnce = Rule(.messages, "a message arrives once")
+    package static let messagesKeepOrder = Rule(.messages, "messages keep their order")
+    package static let orphansRest = Rule(.messages, "a child whose start is not recorded does no work")
+    package static let sameAsOneGroup = Rule(.shards, "shards give the outcome of one group")
+    package static let workContinues = Rule(.progress, "work continues while its groups are up")
+    package static let nodesServe = Rule(.progress, "a connected node serves")
+    package static let waitsEnd = Rule(.progress, "a wait ends, or is reported as stuck")
+    package static let awaitedChildrenLive = Rule(.progress, "an awaited child is open, or the wait is reported")
+    package static let statusShowsStalls = Rule(.honestStatus, "what stops work shows in the status")
+    package static let noNeedlessRecovery = Rule(.honestStatus, "a working cluster is not advised to recover")
+    package static let replacedClusterRests = Rule(.oneCluster, "a replaced cluster does not serve")
+    package static let archiveRestores = Rule(.restorable, "the archive restores to the time that the status names")
+    package static let endsHaveCauses = Rule(.noSurprises, "a termination has a cause")
+    package static let pausesHold = Rule(.noSurprises, "what is paused or held gets no tasks")
+    package static let controlsActOnAll = Rule(.noSurprises, "a control acts on all its activities")
+    package static let schedulesKeepPolicy = Rule(.noSurprises, "a schedule keeps its overlap policy")
+    package static let callsAreAnswered = Rule(.noPoison, "a call gets an answer that the API documents")
+}
+
+/// A rule that did not hold.
+package struct Finding: Sendable {
+    package let rule: Rule
+    package let detail: String
+}

@@ -1,0 +1,107 @@
+import RaftoralTemporalMessages
+
+/// The history of a run, as a client has read it.
+package struct Run {
+    /// The event with which a reset or a repair has begun this run.
+    struct Origin {
+        let baseRunID: String
+        let reason: String
+        let eventID: Int64
+        let time: Int64
+    }
+
+    /// An activity, a timer, a child or a message.
+    struct Step {
+        let begin: Temporal.HistoryEvent
+        var end: Temporal.HistoryEvent?
+        /// The first run of a child whose start is recorded.
+        var childRunID: String?
+
+        var activity: Temporal.ActivityTaskScheduledEventAttributes? {
+            if case .activityTaskScheduledEventAttributes(let activity) = begin.attributes { activity } else { nil }
+        }
+
+        var child: Temporal.StartChildWorkflowExecutionInitiatedEventAttributes? {
+            if case .startChildWorkflowExecutionInitiatedEventAttributes(let child) = begin.attributes {
+                child
+            } else {
+                nil
+            }
+        }
+
+        var signal: Temporal.SignalExternalWorkflowExecutionInitiatedEventAttributes? {
+            if case .signalExternalWorkflowExecutionInitiatedEventAttributes(let signal) = begin.attributes {
+                signal
+            } else {
+                nil
+            }
+        }
+    }
+
+    package let workflowID: String
+    package let runID: String
+    package let events: [Temporal.HistoryEvent]
+    private(set) var start = Temporal.WorkflowExecutionStartedEventAttributes()
+    private(set) var origin: Origin?
+    private(set) var steps: [Step] = []
+
+    package init(workflowID: String, runID: String, events: [Temporal.HistoryEvent]) {
+        (self.workflowID, self.runID, self.events) = (workflowID, runID, events)
+        var places: [Int64: Int] = [:]
+        for event in events {
+            if event.beginsStep {
+                places[event.eventID] = steps.count
+                steps.append(Step(begin: event))
+            }
+            if let place = event.endedEventID.flatMap({ places[$0] }) { steps[place].end = event }
+            switch event.attributes {
+            case .workflowExecutionStartedEventAttributes(let attributes): start = attributes
+            case .childWorkflowExecutionStartedEventAttributes(let child):
+                if let place = places[child.initiatedEventID] {
+                    steps[place].childRunID = child.workflowExecution?.runID
+                }
+            case .workflowTaskFailedEventAttributes(let failed) where failed.newRunID == runID:
+                let reason = (try? Temporal.Failure(decoding: failed.failure))?.message ?? ""
+                origin = Origin(baseRunID: failed.baseRunID, reason: reason, eventID: event.eventID, time: event.time)
+            default: break
+            }
+        }
+    }
+
+    var name: String { "run \(runID) of \(workflowID)" }
+    /// The first word of its input says which call, parent or schedule has begun its chain.
+    var tag: String { Self.tag(inInput: start.input) }
+    var beginsChain: Bool { origin == nil && start.continuedExecutionRunID.isEmpty }
+    var beginTime: Int64 { origin?.time ?? events.first?.time ?? 0 }
+    package var isOpen: Bool { end == nil }
+
+    static func tag(inInput input: [UInt8]) -> String { String(Temporal.text(of: input).prefix { $0 != " " }) }
+
+    var end: Temporal.HistoryEvent? {
+        switch events.last?.eventType {
+        case .workflowExecutionCompleted, .workflowExecutionFailed, .workflowExecutionCanceled,
+            .workflowExecutionTerminated, .workflowExecutionTimedOut, .workflowExecutionContinuedAsNew:
+            events.last
+        default: nil
+        }
+    }
+
+    var terminationReason: String? {
+        if case .workflowExecutionTerminatedEventAttributes(let end) = end?.attributes { end.reason } else { nil }
+    }
+
+    /// Whether a reset has copied the event, or may have reapplied it. A reset does all that at one time.
+    func isInherited(_ event: Temporal.HistoryEvent) -> Bool {
+        origin.map { event.eventID <= $0.eventID || event.time <= $0.time } ?? false
+    }
+
+    /// Whether the event stands before the reset point.
+    func isCopied(_ event: Temporal.HistoryEvent) -> Bool { event.eventID <= origin?.eventID ?? 0 }
+
+    var hasHadTask: Bool { events.contains { $0.eventType == .workflowTaskStarted && !isCopied($0) } }
+
+    package var isPaused: Bool {
+        events.last { $0.eventType == .workflowExecutionPaused || $0.eventType == .workflowExecutionUnpaused }
+            .map { $0.eventType == .workflowExecutionPaused && !isCopied($0) } ?? false
+    }
+}

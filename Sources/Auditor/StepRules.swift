@@ -1,0 +1,89 @@
+import RaftoralTemporalMessages
+
+// Steps and History: what workers have executed and decided against the histories.
+extension Auditor {
+    func checkSteps(_ evidence: Evidence) {
+        let byActivity = Dictionary(grouping: attempts, by: \.activityID)
+        for (activityID, attempts) in byActivity.sorted(by: { $0.key < $1.key }) {
+            let id = attempts[0].workflowID
+            guard !incompleteIDs.contains(id) else { continue }
+            // A reset or a repair begins an open activity anew.
+            let lives: [(run: Run, step: Run.Step)] = evidence.runs(of: id).compactMap { run in
+                run.steps.first { $0.activity?.activityID == activityID && $0.end.map(run.isCopied) != true }
+                    .map { (run, $0) }
+            }
+            guard let activity = lives.first?.step.activity else {
+                if !id.isEmpty { report(.recordedStepsRest, "no run of \(id) has activity \(activityID) open") }
+                continue
+            }
+            let counts =
+                activity.retryPolicy?.maximumAttempts == 1
+                ? [attempts.count] : Dictionary(grouping: attempts, by: \.number).values.map(\.count)
+            if counts.contains(where: { $0 > lives.count }), !restartedIDs.contains(id) {
+                report(
+                    .attemptsRunOnce,
+                    "activity \(activityID) of \(id) had the attempts \(attempts.map(\.number)) in \(lives.count) runs")
+            }
+            let end = lives.map { ($0.step.end ?? $0.run.end)?.time ?? .max }.max() ?? .max
+            if let late = attempts.first(where: { $0.startTime > end }) {
+                report(.recordedStepsRest, "attempt \(late.number) of activity \(activityID) of \(id) follows its end")
+            }
+        }
+        for call in calls where call.keepsSteps {
+            for trace in evidence.traces(of: call.effect) { checkResults(keptBy: trace.run, evidence) }
+        }
+    }
+
+    private func checkResults(keptBy run: Run, _ evidence: Evidence) {
+        guard let base = run.origin.flatMap({ evidence[$0.baseRunID] }), !revivedIDs.contains(run.workflowID) else {
+            return
+        }
+        let kept = Set(run.events.filter(run.isInherited).compactMap(Effect.init))
+        guard let lost = base.events.compactMap(Effect.init).first(where: { $0.kind == .result && !kept.contains($0) })
+        else { return }
+        report(.recordedStepsRest, "the repair has dropped \(lost) of run \(base.runID) from \(run.name)")
+    }
+
+    func checkDecisions(_ evidence: Evidence) {
+        for run in evidence.runs {
+            var digest = HistoryDigest()
+            for (place, event) in run.events.enumerated() {
+                defer { digest.add(event) }
+                // A repair may have replaced events before its point.
+                guard case .workflowTaskCompletedEventAttributes(let task) = event.attributes, !run.isCopied(event),
+                    let decision = decisions[task.identity]
+                else { continue }
+                if decision.digest != digest {
+                    report(.decisionsFollowHistory, "event \(event.eventID) of \(run.name) rests on other events")
+                }
+                let found = run.events[(place + 1)...].prefix { !$0.isOfWorkflowTask }
+                    .filter(Decision.isEffectOfCommand).map(\.eventType)
+                guard found != decision.steps else { continue }
+                report(
+                    .commandsAreRecorded,
+                    "event \(event.eventID) of \(run.name) is followed by \(found), not by \(decision.steps)")
+            }
+        }
+    }
+
+    func checkPauses(_ evidence: Evidence) {
+        for run in evidence.runs where !revivedIDs.contains(run.workflowID) {
+            var pause: Temporal.HistoryEvent?
+            for event in run.events where !run.isCopied(event) {
+                if event.eventType == .workflowExecutionPaused { pause = event }
+                guard let begin = pause else { continue }
+                if event.eventType == .workflowTaskStarted, event.time > begin.time {
+                    report(.pausesHold, "event \(event.eventID) of \(run.name) begins a task")
+                }
+                guard event.eventType == .workflowExecutionUnpaused else { continue }
+                pause = nil
+                for attempt in attempts
+                where attempt.workflowID == run.workflowID && begin.time < attempt.startTime
+                    && attempt.startTime < event.time
+                {
+                    report(.pausesHold, "activity \(attempt.activityID) begins in the pause of \(run.name)")
+                }
+            }
+        }
+    }
+}

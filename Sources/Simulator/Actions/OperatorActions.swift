@@ -1,0 +1,174 @@
+import RaftoralAuditor
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralOperatorMessages
+import RaftoralTemporalMessages
+
+// What operators do to workflows.
+extension Action {
+    static let scheduleID = "schedule"
+
+    static let ofOperators: [Action] = [
+        client("pause", .pauses, weight: 3, [.id, .run]) { clients, step in
+            let run = clients.execution(step)
+            let request = Temporal.PauseWorkflowExecutionRequest(
+                namespace: defaultNamespace, workflowID: run.workflowID, runID: run.runID, reason: step.tag,
+                requestID: step.tag)
+            await clients.write(request, step, noting: [clients.call(.pause, step)])
+        },
+        client("unpause", .pauses, weight: 6, [.id]) { clients, step in
+            let request = Temporal.UnpauseWorkflowExecutionRequest(
+                namespace: defaultNamespace, workflowID: clients.workflowID(step), reason: step.tag, requestID: step.tag
+            )
+            await clients.write(request, step, noting: [clients.call(.unpause, step)])
+        },
+        client(
+            "reset", .resets, weight: 5,
+            [
+                .id, .word(["newest", "newest", "previous", "previous", "first"]),
+                .word(["last", "middle", "earliest"]),
+                .word(["reapplying", "reapplying", "dropping"]),
+            ], reset),
+        client("repairRun", .repairs, weight: 5, [.id, .word(["safely", "safely", "withRepeats", "decidingAgain"])]) {
+            clients, step in
+            let call = clients.call(.reset, step)
+            (call.keepsSignals, call.keepsSteps) = (true, step[1] == "safely")
+            let request = RepairRunRequest(
+                workflowID: clients.workflowID(step), allowsRepeats: step[1] == "withRepeats", reason: step.tag,
+                requestID: step.tag, decidesAgain: step[1] == "decidingAgain")
+            // It may have repaired children before it is refused.
+            call.willSend()
+            await clients.write(request, step, noting: [call])
+        },
+        client("deleteRun", .deletions, weight: 3, [.id, .run, .word(["temporal", "raftoral"])]) { clients, step in
+            guard let run = await clients.run(clients.execution(step), step) else { return }
+            clients.auditor.willDelete(run)
+            guard step[2] != "raftoral" else {
+                await clients.write(DeleteWorkflowRequest(workflowID: run.workflowID, runUUID: run.runID), step)
+                return
+            }
+            let execution = Temporal.WorkflowExecution(workflowID: run.workflowID, runID: run.runID)
+            await clients.write(
+                Temporal.DeleteWorkflowExecutionRequest(namespace: defaultNamespace, workflowExecution: execution), step
+            )
+        },
+        client(
+            "batch", .batches, weight: 2,
+            [
+                .word(["signal", "terminate", "cancel", "repair", "pauseActivities", "unpauseActivities", "stop"]),
+                .order,
+            ],
+            startBatch),
+        client(
+            "createSchedule", .schedules, weight: 2,
+            [.word(["skip", "skip", "bufferOne", "allowAll", "cancelOther", "terminateOther"]), .order]
+        ) { clients, step in
+            let request = Temporal.CreateScheduleRequest(
+                namespace: defaultNamespace, scheduleID: scheduleID, schedule: schedule(step[0], step.rest(from: 1)),
+                requestID: step.tag)
+            await clients.write(request, step)
+        },
+        client("changeSchedule", .schedules, weight: 2, [.word(["trigger", "suspend", "resume", "resume", "rewrite"])])
+        {
+            await changeSchedule($0, $1)
+        },
+        client("limit", .limits, weight: 1, [.word(["1", "2", "3", "none"])]) { clients, step in
+            let limit = RunningLimit(type: workflowType, count: UInt32(step[0]) ?? 1)
+            await clients.write(SetLimitRequest(limit: limit, removes: step[0] == "none"), step)
+        },
+        client("rate", .limits, weight: 1, [.word(["20", "5"])]) { clients, step in
+            let request = Temporal.UpdateTaskQueueConfigRequest(
+                namespace: defaultNamespace, taskQueue: WorkflowCode.queue, taskQueueType: .activity,
+                updateQueueRateLimit: .init(rateLimit: .init(requestsPerSecond: Float(step[0]) ?? 1)))
+            await clients.write(request, step)
+        },
+    ]
+
+    @Sendable private static func reset(_ clients: Clients, _ step: Plan.Step) async {
+        guard let run = await clients.run(clients.execution(step), step) else { return }
+        let points = run.events.filter { $0.eventType == .workflowTaskCompleted }.map(\.eventID)
+        guard !points.isEmpty else { return }
+        let place = ["earliest": 0, "middle": points.count / 2][step[2]] ?? points.count - 1
+        let call = clients.call(.reset, step)
+        call.keepsSignals = step[3] == "reapplying"
+        let request = Temporal.ResetWorkflowExecutionRequest(
+            namespace: defaultNamespace, workflowExecution: .init(workflowID: run.workflowID, runID: run.runID),
+            reason: step.tag, workflowTaskFinishEventID: points[place], requestID: step.tag,
+            resetReapplyExcludeTypes: call.keepsSignals ? [] : [.signal, .update])
+        let runID = await clients.write(request, step, noting: [call])?.runID
+        clients.outside.hear(of: runID ?? "", of: run.workflowID)
+    }
+
+    @Sendable private static func startBatch(_ clients: Clients, _ step: Plan.Step) async {
+        let query =
+            "WorkflowType = '\(workflowType)' AND ExecutionStatus = '\(step[0] == "repair" ? "Failed" : "Running")'"
+        var request = Temporal.StartBatchOperationRequest(
+            namespace: defaultNamespace, visibilityQuery: query, jobID: step.tag, reason: step.tag)
+        var calls: [Call] = []
+        switch step[0] {
+        case "signal":
+            let input = Temporal.payloads(text: "- \(step.rest(from: 1))")
+            request.operation = .signalOperation(.init(signal: step.tag, input: input))
+            calls = [clients.auditor.call(.signal, step.tag, on: nil)]
+        case "terminate":
+            request.operation = .terminationOperation(.init())
+            calls = [clients.auditor.call(.termination, step.tag, on: nil)]
+        case "cancel": request.operation = .cancellationOperation(.init())
+        case "unpauseActivities": request.operation = .unpauseActivitiesOperation(.init(activity: .matchAll(true)))
+        case "repair":
+            calls = [clients.auditor.call(.reset, step.tag, on: nil)]
+            (calls[0].keepsSignals, calls[0].keepsSteps) = (true, true)
+            await clients.write(
+                StartBatchRepairRequest(query: query, jobID: step.tag, reason: step.tag), step, noting: calls)
+            return
+        case "pauseActivities":
+            await clients.write(StartBatchPauseRequest(query: query, jobID: step.tag, reason: step.tag), step)
+            return
+        default:
+            let list = await clients.read(Temporal.ListBatchOperationsRequest(namespace: defaultNamespace), step)
+            guard let job = list?.operationInfo.first?.jobID else { return }
+            await clients.write(
+                Temporal.StopBatchOperationRequest(namespace: defaultNamespace, jobID: job, reason: step.tag), step)
+            return
+        }
+        await clients.write(request, step, noting: calls)
+    }
+
+    private static func schedule(_ policy: String, _ orders: String) -> Temporal.Schedule {
+        let policies: [String: Temporal.ScheduleOverlapPolicy] = [
+            "bufferOne": .bufferOne, "allowAll": .allowAll, "cancelOther": .cancelOther,
+            "terminateOther": .terminateOther,
+        ]
+        let start = Temporal.NewWorkflowExecutionInfo(
+            workflowID: Auditor.scheduledTag, workflowType: .init(name: workflowType),
+            taskQueue: .init(name: WorkflowCode.queue),
+            input: Temporal.payloads(text: "\(Auditor.scheduledTag) \(orders)"),
+            workflowTaskTimeout: WorkflowCode.taskTimeout)
+        return .init(
+            spec: .init(interval: [.init(interval: .init(seconds: 1))]), action: .init(startWorkflow: start),
+            policies: .init(overlapPolicy: policies[policy] ?? .skip, catchupWindow: .init(seconds: 10)))
+    }
+
+    private static func changeSchedule(_ clients: Clients, _ step: Plan.Step) async {
+        var patch = Temporal.SchedulePatch()
+        switch step[0] {
+        case "trigger":
+            patch.triggerImmediately = .init(scheduledTime: .init(seconds: Int64(1_000_000_000 + step.number)))
+        case "suspend": patch.pause = step.tag
+        case "resume": patch.unpause = step.tag
+        default:
+            let describe = Temporal.DescribeScheduleRequest(namespace: defaultNamespace, scheduleID: scheduleID)
+            guard let found = await clients.read(describe, step) else { return }
+            let request = Temporal.UpdateScheduleRequest(
+                namespace: defaultNamespace, scheduleID: scheduleID, schedule: found.schedule,
+                conflictToken: found.conflictToken, requestID: step.tag)
+            await clients.write(request, step)
+            return
+        }
+        await clients.write(
+            Temporal.PatchScheduleRequest(
+                namespace: defaultNamespace, scheduleID: scheduleID, patch: patch, requestID: step.tag),
+            step)
+    }
+}

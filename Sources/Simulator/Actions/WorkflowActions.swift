@@ -1,0 +1,163 @@
+import RaftoralAuditor
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralOperatorMessages
+import RaftoralTemporalMessages
+
+// What the clients of workflows do. `raftoral` in place of a run calls Raftoral's own API.
+extension Action {
+    static let workflowType = "ordered"
+
+    private static let option = Parameter.word(["plain", "plain", "retries", "cron", "delayed", "timeout"])
+    private static let conflict = Parameter.word(["refuse", "refuse", "useExisting", "terminateExisting", "failedOnly"])
+    private static let target = Parameter.word(["current", "current", "current", "raftoral", "newest", "previous"])
+
+    static let ofWorkflows: [Action] = [
+        client("start", .workflows, weight: 10, [.id, option, conflict, .order]) { clients, step in
+            var request = clients.startRequest(step, orders: step.rest(from: 3))
+            switch step[2] {
+            case "useExisting": request.workflowIDConflictPolicy = .useExisting
+            case "terminateExisting": request.workflowIDConflictPolicy = .terminateExisting
+            case "failedOnly": request.workflowIDReusePolicy = .allowDuplicateFailedOnly
+            default: break
+            }
+            let call = clients.call(.start, step)
+            call.mustAct = step[2] != "useExisting"
+            let runID = await clients.write(request, step, noting: [call])?.runID
+            clients.outside.hear(of: runID ?? "", of: request.workflowID)
+        },
+        client("signal", .workflows, weight: 16, [.id, target, .order]) { clients, step in
+            let (run, calls) = (clients.execution(step), [clients.call(.signal, step)])
+            let text = "- \(step.rest(from: 2))"
+            guard step[1] != "raftoral" else {
+                let request = SignalWorkflowRequest(
+                    workflowID: run.workflowID, name: step.tag, value: .init(data: Array(text.utf8)),
+                    requestID: step.tag)
+                await clients.write(request, step, noting: calls)
+                return
+            }
+            let request = Temporal.SignalWorkflowExecutionRequest(
+                namespace: defaultNamespace, workflowExecution: run, signalName: step.tag,
+                input: Temporal.payloads(text: text), requestID: step.tag)
+            await clients.write(request, step, noting: calls)
+        },
+        client("signalWithStart", .workflows, weight: 10, [.id, option, .order]) { clients, step in
+            let start = clients.startRequest(step, orders: "idle")
+            let request = Temporal.SignalWithStartWorkflowExecutionRequest(
+                namespace: defaultNamespace, workflowID: start.workflowID, workflowType: start.workflowType,
+                taskQueue: start.taskQueue, input: start.input, workflowRunTimeout: start.workflowRunTimeout,
+                workflowTaskTimeout: start.workflowTaskTimeout, requestID: step.tag, signalName: step.tag,
+                signalInput: Temporal.payloads(text: "- \(step.rest(from: 2))"), retryPolicy: start.retryPolicy,
+                cronSchedule: start.cronSchedule, workflowStartDelay: start.workflowStartDelay)
+            let calls = [clients.call(.signal, step), clients.call(.start, step)]
+            calls[1].mustAct = false
+            let runID = await clients.write(request, step, noting: calls)?.runID
+            clients.outside.hear(of: runID ?? "", of: start.workflowID)
+        },
+        client("update", .updates, weight: 12, [.id, target, .order]) { clients, step in
+            let (run, calls) = (clients.execution(step), [clients.call(.update, step)])
+            guard step[1] != "raftoral" else {
+                let request = UpdateWorkflowRequest(
+                    workflowID: run.workflowID, name: "order",
+                    input: .init(data: Array("- \(step.rest(from: 2))".utf8)),
+                    requestID: step.tag)
+                await clients.write(request, step, noting: calls)
+                return
+            }
+            // An SDK sends an update again until it is accepted.
+            await clients.write(updateRequest(run, step), step, noting: calls) { $0.stage != .admitted }
+        },
+        client("updateWithStart", .updates, weight: 6, [.id, option, .order]) { clients, step in
+            var start = clients.startRequest(step, orders: "idle")
+            (start.workflowIDConflictPolicy, start.cronSchedule, start.workflowStartDelay) = (.useExisting, "", nil)
+            let update = updateRequest(.init(workflowID: start.workflowID), step)
+            let request = Temporal.ExecuteMultiOperationRequest(
+                namespace: defaultNamespace,
+                operations: [.init(operation: .startWorkflow(start)), .init(operation: .updateWorkflow(update))])
+            await clients.write(request, step, noting: [clients.call(.update, step)]) { answer in
+                guard case .updateWorkflow(let update)? = answer.responses.last?.response else { return true }
+                return update.stage != .admitted
+            }
+        },
+        client("query", .queries, weight: 6, [.id]) { clients, step in
+            let request = Temporal.QueryWorkflowRequest(
+                namespace: defaultNamespace, execution: .init(workflowID: clients.workflowID(step)),
+                query: .init(queryType: "signals"))
+            let time = clients.outside.now
+            guard let answer = await clients.read(request, step), answer.queryRejected == nil else { return }
+            let words = Temporal.text(of: answer.queryResult).split(separator: " ").map(String.init)
+            clients.auditor.note(signals: Array(words.dropFirst()), in: words.first ?? "", askedAt: time)
+            clients.didSucceed(step)
+        },
+        client("cancel", .cancellations, weight: 2, [.id, target]) { clients, step in
+            let (run, call) = (clients.execution(step), clients.call(.cancellation, step))
+            call.mustAct = false
+            guard step[1] != "raftoral" else {
+                await clients.write(
+                    CancelWorkflowRequest(workflowID: run.workflowID, reason: step.tag), step, noting: [call])
+                return
+            }
+            let request = Temporal.RequestCancelWorkflowExecutionRequest(
+                namespace: defaultNamespace, workflowExecution: run, requestID: step.tag, reason: step.tag)
+            await clients.write(request, step, noting: [call])
+        },
+        client("terminate", .terminations, weight: 3, [.id, target]) { clients, step in
+            let (run, call) = (clients.execution(step), clients.call(.termination, step))
+            guard step[1] != "raftoral" else {
+                // It also succeeds for a run that has ended.
+                call.mustAct = false
+                await clients.write(
+                    TerminateWorkflowRequest(workflowID: run.workflowID, reason: step.tag), step, noting: [call])
+                return
+            }
+            let request = Temporal.TerminateWorkflowExecutionRequest(
+                namespace: defaultNamespace, workflowExecution: run, reason: step.tag)
+            await clients.write(request, step, noting: [call])
+        },
+        client("prioritize", .attributes, weight: 1, [.id, .word(["1", "5"])]) { clients, step in
+            let priority = Temporal.Priority(priorityKey: Int32(step[1]) ?? 1)
+            let request = Temporal.UpdateWorkflowExecutionOptionsRequest(
+                namespace: defaultNamespace, workflowExecution: .init(workflowID: clients.workflowID(step)),
+                workflowExecutionOptions: .init(priority: priority.encoded()), updateMask: .init(paths: ["priority"]))
+            await clients.write(request, step)
+        },
+        client("unstick", .workerFaults, weight: 1, [.id]) { clients, step in
+            let run = Temporal.WorkflowExecution(workflowID: clients.workflowID(step))
+            await clients.write(Temporal.ResetStickyTaskQueueRequest(namespace: defaultNamespace, execution: run), step)
+        },
+        client("repeat", .repetitions, weight: 8, [.earlierStep]) { await $0.repeatWrites(ofStep: Int($1[0]) ?? 0) },
+    ]
+
+    private static func updateRequest(_ run: Temporal.WorkflowExecution, _ step: Plan.Step)
+        -> Temporal.UpdateWorkflowExecutionRequest
+    {
+        let input = Temporal.Input(name: "order", args: Temporal.payloads(text: "- \(step.rest(from: 2))"))
+        return .init(
+            namespace: defaultNamespace, workflowExecution: run, waitPolicy: .init(lifecycleStage: .completed),
+            request: .init(meta: .init(updateID: step.tag), input: input.encoded()))
+    }
+}
+
+extension Temporal.StartWorkflowExecutionRequest {
+    init(ordered id: String, type: String = Action.workflowType, tag: String, orders: String) {
+        self.init(
+            namespace: defaultNamespace, workflowID: id, workflowType: .init(name: type),
+            taskQueue: .init(name: WorkflowCode.queue), input: Temporal.payloads(text: "\(tag) \(orders)"),
+            workflowTaskTimeout: WorkflowCode.taskTimeout, requestID: tag)
+    }
+}
+
+extension Clients {
+    fileprivate func startRequest(_ step: Plan.Step, orders: String) -> Temporal.StartWorkflowExecutionRequest {
+        var request = Temporal.StartWorkflowExecutionRequest(ordered: workflowID(step), tag: step.tag, orders: orders)
+        switch step[1] {
+        case "retries": request.retryPolicy = WorkflowCode.retryPolicy(attempts: 3)
+        case "cron": request.cronSchedule = "@every 1s"
+        case "delayed": request.workflowStartDelay = .init(milliseconds: 500)
+        case "timeout": request.workflowRunTimeout = .init(milliseconds: 1_500)
+        default: break
+        }
+        return request
+    }
+}

@@ -1,0 +1,128 @@
+import RaftoralArchive
+import RaftoralAuditor
+import RaftoralBase
+import RaftoralCluster
+import RaftoralMessages
+import RaftoralTemporalMessages
+
+// The procedures that replace a cluster or a group. The clients and workers keep running, with their caches and their retries.
+extension Examination {
+    /// An operator begins no such procedure in the middle of other trouble.
+    private func calmDown() -> Bool {
+        guard !lastingFaults.hasHadAny, replacedCluster == nil else { return false }
+        cluster.pass(.seconds(30)) { cluster.world.now > cluster.disturbedUntil && cluster.groups?.isSettled != false }
+        return cluster.groups?.isSettled != false && !hasFailed
+    }
+
+    private func losingTime(_ procedure: () -> Void) {
+        clients.era += 1
+        procedure()
+        clients.era += 1
+        outside.auditor.timeHasGoneBack()
+    }
+
+    private func awaitLeaders() {
+        wait(for: "the new cluster") {
+            !cluster.disasters.isUnderWay && cluster.groups?.disasters.isUnderWay != true
+                && DefaultShards(cluster.active) != nil && cluster.active.allSatisfy { $0.node != nil }
+        }
+    }
+
+    func restore() {
+        guard cluster.backups.newest != nil || cluster.groups?.disasters.newest != nil, calmDown() else { return }
+        cluster.pass(.seconds(30)) { !cluster.backups.isFetching }
+        losingTime {
+            if let backup = cluster.backups.newest {
+                cluster.disasters.restore(backup)
+            } else {
+                cluster.groups?.disasters.restore()
+            }
+            awaitLeaders()
+        }
+    }
+
+    /// The disk with the newest log survives, so nothing is lost.
+    func recover(choice: UInt64) {
+        guard cluster.statistics.restores == 0, calmDown() else { return }
+        cluster.inflict(Fault(kind: .loseMajority, at: 0, duration: 0, choice: choice))
+        awaitLeaders()
+    }
+
+    func promote(isPlanned: Bool, oldReturns: Bool) {
+        guard let archive = cluster.archive, !archive.bucket.hasLostObjects, calmDown() else { return }
+        let old = cluster
+        wait(for: "a leader") { !leaders.isEmpty }
+        let new = Simulation(old.options, beside: old)
+        let standbys = Standbys(new, archive)
+        (new.standbys, standbys.clusterID) = (standbys, leaders.first?.node?.clusterID ?? "")
+        new.checker.onViolation = { [unowned old] in old.checker.fail($0, $1) }
+        let machine = new.addMember()
+        machine.start()
+        wait(for: "the standby to follow") { standbys.report(of: machine)?.phase == .following }
+        guard let report = standbys.report(of: machine) else { return }
+        func switchOver(_ proof: Promotion.Proof) {
+            for member in old.active {
+                member.isSwitchedOff = true
+                member.end(silently: false, losesUnsynced: true)
+            }
+            standbys.promote([report], team: [0], proof, log: outside.log)
+            wait(for: "the promotion") { machine.node != nil }
+        }
+        if isPlanned {
+            var index: LogIndex = 0
+            perform { [caller = clients.caller] in
+                let stop = StopClusterRequest(clusterID: standbys.clusterID)
+                index = (try? await caller.send(stop, patience: 60).get())?.index ?? 0
+            }
+            wait(for: "the stop in the archive") { archive.chain(of: standbys.clusterID).lastIndex >= index }
+            switchOver(.stopEntries([.firstWorkflows: index]))
+        } else {
+            losingTime { switchOver(.oldClusterIsDown) }
+        }
+        if let violation = old.checker.violation { new.checker.fail(violation.invariant, violation.detail) }
+        old.checker.onViolation = { [unowned new] in new.checker.fail($0, $1) }
+        (cluster, replacedCluster) = (new, old)
+        if oldReturns { restart(replaced: old) }
+    }
+
+    /// The machines boot again, and reach the bucket. A client still has their addresses.
+    private func restart(replaced old: Simulation) {
+        outside.replaced = Set(old.addresses)
+        for member in old.active {
+            member.isSwitchedOff = false
+            member.start()
+        }
+        let caller = Caller(outside, clients.machine.environment, seed: 1)
+        caller.target = old.addresses.first
+        perform { [outside] in
+            for number in 0..<50 {
+                let id = "stray-\(number)"
+                let start = Temporal.StartWorkflowExecutionRequest(ordered: id, tag: id, orders: "idle")
+                if case .success = await caller.send(start, timeout: 1, patience: 0) { break }
+                await caller.sleep(milliseconds: 60)
+            }
+            caller.close()
+            outside.log.record("switches the replaced cluster off")
+        }
+        for member in old.active {
+            member.isSwitchedOff = true
+            member.end(silently: false, losesUnsynced: false)
+        }
+    }
+
+    /// An archive that cannot be restored has `Probe.patience` to be healed, or to show in the status.
+    func checkArchive() {
+        guard let archive = cluster.archive, let clusterID = cluster.active.first?.node?.clusterID else { return }
+        let end = cluster.world.now + Probe.patience
+        while !hasFailed {
+            var report: ClusterReport?
+            perform { [clients] in report = await Probe(clients).status()?.cluster }
+            guard let report, report.health == .well, report.archiveMilliseconds > 0,
+                let problem = ArchiveReader(archive, clusterID).problem(
+                    restoringTo: report.archiveMilliseconds, cluster.limits(of: 0))
+            else { return }
+            if cluster.world.now > end { outside.auditor.report(.archiveRestores, problem) }
+            cluster.pass(Probe.patience / 2 + 1)
+        }
+    }
+}

@@ -1,0 +1,193 @@
+import RaftoralAuditor
+import RaftoralBase
+@_spi(Simulation) import RaftoralCluster
+@_spi(Simulation) import RaftoralNode
+
+/// Carries out a plan on a simulated cluster, and has the auditor judge what the clients and workers have seen.
+final class Examination {
+    let plan: Plan
+    let outside: Outside
+    let clients: Clients
+    let workers: Workers
+    private(set) lazy var lastingFaults = LastingFaults(self)
+    /// A promotion replaces it.
+    var cluster: Simulation
+    var replacedCluster: Simulation?
+    private let options: SimulationOptions
+
+    init(_ plan: Plan, _ options: SimulationOptions) {
+        (self.plan, self.options) = (plan, options)
+        cluster = Simulation(options.adapted(to: plan))
+        outside = Outside(cluster.world)
+        clients = Clients(outside, cluster.network)
+        workers = Workers(outside, cluster.network)
+        // A load balancer leaves out the machines that stay down.
+        outside.addresses = { [unowned self] in
+            (cluster.active + (replacedCluster?.active ?? [])).filter { !$0.isSwitchedOff }.map(\.address)
+        }
+        // A reset in another shard reaches its schedule too late to keep the next action from overlapping it.
+        let mayOverlap = plan.has("allowAll") || plan.hasGroups && plan.has("reset", "repairRun", "repair")
+        outside.auditor.exclusiveSchedule = mayOverlap ? nil : Auditor.scheduledTag
+        outside.auditor.schedulesTerminate = plan.has("terminateOther")
+    }
+
+    var hasFailed: Bool { cluster.checker.violation != nil || !outside.auditor.findings.isEmpty }
+
+    func run() -> SimulationOutcome {
+        let phases = [begin, work, checkLastingFaults, heal, audit, checkArchive, checkNodes]
+        for phase in phases where !hasFailed { phase() }
+        return finish()
+    }
+
+    // MARK: - The phases
+
+    private func begin() {
+        cluster.begin()
+        cluster.groups?.addSpares(plan.count(of: "split") * plan.nodeCount)
+        // A new cluster has the rules of earlier releases until its leader has raised the protocol level.
+        wait(for: "the current rules") {
+            leaders.count == plan.shardCount
+                && leaders.allSatisfy { $0.node?.workflows.engine.rules.level ?? 0 >= Version.guaranteesLevel }
+        }
+        workers.begin()
+    }
+
+    private func work() {
+        cluster.isRough = true
+        var time: UInt64 = 0
+        for step in plan.steps where !hasFailed {
+            cluster.pass(.milliseconds(step.milliseconds - min(time, step.milliseconds)))
+            time = step.milliseconds
+            switch Action.named[step.words[0]]?.body {
+            case .client(let body): clients.run { [clients] in await body(clients, step) }
+            case .cluster(let body):
+                outside.log.record("\(step.tag) \(step.words.joined(separator: " "))")
+                body(self, step)
+            case nil: break
+            }
+        }
+        cluster.pass(.milliseconds(200))
+        cluster.isRough = false
+    }
+
+    private func checkLastingFaults() {
+        guard lastingFaults.isAnyActive else { return }
+        cluster.pass(.seconds(30)) { cluster.world.now > cluster.disturbedUntil }
+        lastingFaults.renew()
+        let areAllUp = lastingFaults.areAllGroupsUp
+        perform { await Probe(self.clients).checkWork(areAllGroupsUp: areAllUp) }
+    }
+
+    private func heal() {
+        lastingFaults.heal()
+        cluster.pass(.seconds(30)) { cluster.world.now > cluster.disturbedUntil }
+        cluster.endFaults()
+        outside.isWindingDown = true
+        guard lastingFaults.hasHadAny else { return }
+        let addresses = cluster.addresses
+        perform {
+            await Probe(self.clients).checkWork(areAllGroupsUp: true)
+            await Probe(self.clients).checkNodes(at: addresses)
+        }
+    }
+
+    private func audit() {
+        wait(for: "the clients", seconds: 400) { clients.openStepCount == 0 }
+        perform {
+            guard let runs = await Settlement(self.clients, self.plan).settle() else { return }
+            self.outside.auditor.audit(runs)
+            self.cluster.statistics.executionsStarted = runs.count
+            self.cluster.statistics.executionsEnded = runs.count { !$0.isOpen }
+        }
+    }
+
+    /// The checks from inside, which see what no client can.
+    private func checkNodes() {
+        workers.end()
+        cluster.awaitRecovery(ofArchive: false)
+        cluster.endTogether()
+    }
+
+    private func finish() -> SimulationOutcome {
+        workers.end()
+        clients.end()
+        lastingFaults.end()
+        let former = replacedCluster?.finish()
+        cluster.standbys?.end()
+        var outcome = cluster.finish()
+        outcome.tails = (former?.tails ?? []) + outcome.tails + [("the clients", outside.log.tail)]
+        outcome.examined = ExaminationReport(plan, outside, features: clients.features.values)
+        outcome.judge(outside.auditor.findings, expecting: options.expectsFailures ? ExpectedFailure.all : [])
+        return outcome
+    }
+
+    // MARK: - For actions
+
+    func wait(for goal: String, seconds: UInt64 = 120, until isReached: () -> Bool) {
+        guard !cluster.pass(.seconds(seconds), until: { hasFailed || isReached() }) else { return }
+        cluster.checker.fail("liveness", "waited in vain for \(goal); \(cluster.whatIsMissing)")
+    }
+
+    /// Lets time pass until the clients have done this.
+    func perform(_ body: @escaping () async -> Void) {
+        var isDone = false
+        clients.machine.loop.run {
+            await body()
+            isDone = true
+        }
+        if !cluster.pass(.seconds(1_000), until: { isDone }) {
+            cluster.checker.fail("liveness", "a check does not end")
+        }
+    }
+
+    /// Decides what the words of a step leave open.
+    func choice(_ step: Plan.Step) -> UInt64 {
+        var random = cluster.world.random(step.tag)
+        return random.next()
+    }
+
+    var leaders: [SimulatedMember] { cluster.active.filter { $0.workflowGroup?.role == .leader } }
+
+    func anyLeader(_ step: Plan.Step) -> SimulatedMember? {
+        var random = SeededRandom(seed: choice(step))
+        return random.pick(leaders)
+    }
+
+    func anyWorker(_ step: Plan.Step) -> Worker? {
+        var random = SeededRandom(seed: choice(step))
+        return random.pick(workers.running)
+    }
+}
+
+extension SimulationOptions {
+    /// The plan takes the place of the other workloads, and of the schedule of faults.
+    fileprivate func adapted(to plan: Plan) -> SimulationOptions {
+        var options = self
+        var random = SimulatedWorld(seed: seed).random("profile")
+        var profile = self.profile ?? FaultProfile(drawnFrom: &random)
+        (profile.weights, profile.workers, profile.scenarios) = ([:], nil, [])
+        profile.driftPartsPerMillionMax = min(profile.driftPartsPerMillionMax, GroupProfile.driftPartsPerMillionMax)
+        if self.profile == nil {
+            // The other seeds try the roughest machines. Here they would leave few calls that succeed.
+            profile.lossPerMille = plan.has("fault") ? profile.lossPerMille / 5 : 0
+            profile.workLatency =
+                min(profile.workLatency.lowerBound, 2_000_000)...min(profile.workLatency.upperBound, 8_000_000)
+            profile.chunkPerMille /= 10
+            profile.tickMilliseconds = 200
+            profile.promptTurnsPerMille = max(profile.promptTurnsPerMille, 900)
+            profile.snapshotEntryCount = random.drawLogarithmic(100...2_000)
+            profile.keptEntryCount = random.draw(0...profile.snapshotEntryCount - 1)
+        }
+        (options.profile, options.weights, options.clientCount, options.nodeCount) = (profile, nil, 0, plan.nodeCount)
+        (options.usesGroups, options.usesShards, options.usesArchive) = (false, false, plan.hasArchive)
+        options.archiveProfile = ArchiveProfile()
+        options.groupProfile = nil
+        guard plan.hasGroups else { return options }
+        var groups = GroupProfile()
+        (groups.nodeCount, groups.firstShardCount, groups.ledgerPauseMilliseconds) = (
+            plan.nodeCount, plan.shardCount, nil
+        )
+        options.groupProfile = groups
+        return options
+    }
+}

@@ -1,0 +1,43 @@
+import RaftoralAuditor
+
+/// What the run of a plan has covered and found.
+package struct ExaminationReport: Sendable {
+    package let plan: Plan
+    package let callCount: Int
+    /// The writing methods that have succeeded.
+    package let methods: Set<String>
+    /// The pairs of features that have met on one workflow id, as in `allMeetings`.
+    package let meetings: Set<String>
+    /// The names of the expected failures that the run has shown.
+    package fileprivate(set) var expectedFailures: [String] = []
+    /// All rules that it has broken, expectedly or not.
+    package fileprivate(set) var brokenRules: [String] = []
+
+    package static let allMeetings = meetings(of: Set(Feature.allCases))
+
+    init(_ plan: Plan, _ outside: Outside, features: some Sequence<Set<Feature>>) {
+        (self.plan, callCount, methods) = (plan, outside.callCount, outside.methods)
+        meetings = features.reduce(into: []) { $0.formUnion(Self.meetings(of: $1)) }
+    }
+
+    private static func meetings(of features: Set<Feature>) -> Set<String> {
+        let names = features.filter(\.isOfWorkflows).map(\.rawValue).sorted()
+        return Set(names.enumerated().flatMap { place, name in names[(place + 1)...].map { "\(name) and \($0)" } })
+    }
+}
+
+extension SimulationOutcome {
+    /// The first finding that is not expected fails the run.
+    mutating func judge(_ findings: [Finding], expecting failures: [ExpectedFailure]) {
+        guard let plan = examined?.plan else { return }
+        examined?.brokenRules = findings.map(\.rule.description) + [violation?.invariant].compactMap { $0 }
+        for finding in findings {
+            let known = failures.filter { $0.rules.contains(finding.rule) && $0.isPossible(plan) }
+            // A plan with two causes shows neither of them.
+            if known.count == 1 { examined?.expectedFailures.append(known[0].name) }
+            guard known.isEmpty, violation == nil else { continue }
+            violation = Violation(
+                invariant: finding.rule.description, detail: finding.detail, step: stepCount, time: virtualTime)
+        }
+    }
+}

@@ -1,0 +1,55 @@
+/// What the planner draws for one argument of an action.
+enum Parameter: Sendable {
+    /// One of the few workflow ids that all actions share.
+    case id
+    /// The first word is the plainest, which a shrunk plan prefers.
+    case word([String])
+    /// An `Order` with its arguments, so it comes last.
+    case order
+    case earlierStep
+
+    /// `current` leaves the run id out. The others name a run that a client or a worker has heard of.
+    static let run = Parameter.word(["current", "current", "current", "newest", "previous", "first"])
+}
+
+/// One kind of step. It has no script: any action may follow any other, and the auditor judges what comes of it.
+struct Action: Sendable {
+    enum Body {
+        /// Runs beside the later steps.
+        case client(@Sendable (Clients, Plan.Step) async -> Void)
+        /// The later steps wait for it.
+        case cluster(@Sendable (Examination, Plan.Step) -> Void)
+    }
+
+    let name: String
+    let feature: Feature
+    let weight: Int
+    let parameters: [Parameter]
+    let body: Body
+    /// In one plan.
+    var countMax = Int.max
+    var fits: @Sendable (Plan) -> Bool = { _ in true }
+
+    static let all: [Action] = [ofWorkflows, ofOperators, ofActivities, ofTransfers, ofVariables, ofFaults, ofClusters]
+        .flatMap { $0 }
+    static let named = Dictionary(uniqueKeysWithValues: all.map { ($0.name, $0) })
+
+    static func client(
+        _ name: String, _ feature: Feature, weight: Int = 4, _ parameters: [Parameter] = [],
+        _ body: @escaping @Sendable (Clients, Plan.Step) async -> Void
+    ) -> Action {
+        Action(name: name, feature: feature, weight: weight, parameters: parameters, body: .client(body))
+    }
+
+    static func cluster(
+        _ name: String, _ feature: Feature, weight: Int = 1, countMax: Int = .max, _ parameters: [Parameter] = [],
+        if fits: @escaping @Sendable (Plan) -> Bool = { _ in true },
+        _ body: @escaping @Sendable (Examination, Plan.Step) -> Void
+    ) -> Action {
+        Action(
+            name: name, feature: feature, weight: weight, parameters: parameters, body: .cluster(body),
+            countMax: countMax, fits: fits)
+    }
+
+    var changesCluster: Bool { if case .cluster = body { true } else { false } }
+}

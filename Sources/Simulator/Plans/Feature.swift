@@ -1,0 +1,51 @@
+/// A part of the product, or a kind of trouble. Each seed enables some, so that they meet in every combination ("swarm testing").
+package enum Feature: String, CaseIterable, Sendable {
+    case workflows, updates, queries, activities, timers, children, messages, attributes
+    case continuations, retries, cron, cancellations, terminations, deletions
+    case pauses, controls, resets, repairs, batches, schedules, limits, standalone, variables
+    case exports, moves, repetitions, workerFaults
+    case faults, lastingFaults, splits, backups, promotions
+
+    /// Whether its actions aim at one workflow.
+    var isOfWorkflows: Bool {
+        switch self {
+        case .workflows, .standalone, .variables, .workerFaults, .faults, .lastingFaults, .splits, .backups,
+            .promotions, .limits, .batches, .repetitions:
+            false
+        default: true
+        }
+    }
+
+    /// The arguments that a plan has only with this feature.
+    var words: [String] {
+        switch self {
+        case .activities: ["step", "steps", "work", "withdraw"]
+        case .timers: ["timer", "delayed", "timeout"]
+        case .children: ["child"]
+        case .messages: ["tell"]
+        case .attributes: ["memo", "attribute", "marker"]
+        case .continuations: ["continue"]
+        case .retries: ["retries"]
+        case .cron: ["cron"]
+        case .cancellations: ["askToCancel", "cancelling", "cancel"]
+        case .terminations: ["terminateExisting", "terminate"]
+        case .deletions: ["delete"]
+        case .resets: ["reset"]
+        case .repairs: ["repair"]
+        case .schedules: [Plan.scheduledID]
+        default: []
+        }
+    }
+
+    static let ofWords = Dictionary(
+        uniqueKeysWithValues: allCases.flatMap { feature in feature.words.map { ($0, feature) } })
+
+    /// The features without which this one would have nothing to act on.
+    var needs: [Feature] {
+        switch self {
+        case .controls, .repairs: [.activities]
+        case .promotions: [.variables]
+        default: []
+        }
+    }
+}

@@ -1,0 +1,61 @@
+import RaftoralBase
+
+/// All that clients, operators and faults do in one run. It is drawn before the run, so that leaving a step out does not change
+/// the others. Its text is what a failure prints, and what a test keeps:
+///
+///     nodes 3 shards 2 archive false
+///     1 0 start a plain fail child b terminating idle
+///     2 40 terminate a current
+package struct Plan: Sendable, CustomStringConvertible {
+    package struct Step: Sendable {
+        /// Tags what the step's calls leave in histories. `repeat` names a step by it.
+        let number: Int
+        /// After the beginning of the work, not counting the steps that the others wait for.
+        let milliseconds: UInt64
+        /// The name of an action, and its arguments.
+        var words: [String]
+
+        var tag: String { "t\(number)" }
+        subscript(argument: Int) -> String { argument + 1 < words.count ? words[argument + 1] : "" }
+
+        /// The arguments from this one on.
+        func rest(from argument: Int) -> String { words.dropFirst(argument + 1).joined(separator: " ") }
+    }
+
+    /// Stands for the workflow that the schedule has started last.
+    static let scheduledID = "s"
+
+    /// The size of each group.
+    var nodeCount = 3
+    var shardCount = 1
+    var hasArchive = false
+    package var steps: [Step] = []
+
+    init() {}
+
+    /// Returns nil unless the text has the form of `description`.
+    package init?(_ text: String) {
+        let lines = text.split(whereSeparator: \.isNewline).map { $0.split(separator: " ").map(String.init) }
+            .filter { !$0.isEmpty }
+        guard let head = lines.first, head.count == 6, let nodes = Int(head[1]), let shards = Int(head[3]),
+            let archive = Bool(head[5]), (1...5).contains(nodes), (1...8).contains(shards)
+        else { return nil }
+        (nodeCount, shardCount, hasArchive) = (nodes, shards, archive)
+        for line in lines.dropFirst() {
+            guard line.count > 2, let number = Int(line[0]), let time = UInt32(line[1]), Action.named[line[2]] != nil
+            else { return nil }
+            steps.append(Step(number: number, milliseconds: UInt64(time), words: Array(line[2...])))
+        }
+    }
+
+    package var description: String {
+        let lines = steps.map { "\($0.number) \($0.milliseconds) \($0.words.joined(separator: " "))" }
+        return (["nodes \(nodeCount) shards \(shardCount) archive \(hasArchive)"] + lines).joined(separator: "\n")
+    }
+
+    func count(of action: String) -> Int { steps.count { $0.words[0] == action } }
+
+    func has(_ words: String...) -> Bool { steps.contains { $0.words.contains(where: words.contains) } }
+
+    var hasGroups: Bool { shardCount > 1 || count(of: "split") > 0 }
+}

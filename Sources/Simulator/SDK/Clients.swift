@@ -1,0 +1,124 @@
+import RaftoralAuditor
+import RaftoralBase
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+import RaftoralTransport
+
+/// The machine of the clients and of the operator. It runs the steps of a plan side by side, over a few connections.
+final class Clients {
+    let outside: Outside
+    let machine: ClientMachine
+    /// The operator runs one export or import at a time.
+    var isTransferring = false
+    /// The newest file of `export` for each workflow id.
+    var exports: [String: String] = [:]
+    /// The revisions of variables that the clients have seen last.
+    var revisions: [String: UInt64] = [:]
+    /// Rises whenever the cluster's time goes back.
+    var era = 0
+    private(set) var openStepCount = 0
+    /// For each writing method: the calls so far, and those whose outcome is unknown.
+    private(set) var tallies: [String: (sent: Int, open: Int)] = [:]
+    /// The features whose steps have succeeded, for each workflow id.
+    private(set) var features: [String: Set<Feature>] = [:]
+    private var callers: [Caller] = []
+    private var repetitions: [Int: [() async -> Void]] = [:]
+
+    init(_ outside: Outside, _ network: SimulatedNetwork) {
+        var random = outside.world.random("clients")
+        (self.outside, machine) = (outside, ClientMachine("c1", network, seed: random.next()))
+        callers = (0..<3).map { _ in Caller(outside, machine.environment, seed: random.next()) }
+    }
+
+    var auditor: Auditor { outside.auditor }
+    var caller: Caller { callers[0] }
+
+    func caller(of step: Plan.Step) -> Caller { callers[step.number % callers.count] }
+
+    func run(_ body: @escaping () async -> Void) {
+        openStepCount += 1
+        machine.loop.run { [self] in
+            await body()
+            openStepCount -= 1
+        }
+    }
+
+    func end() { machine.loop.crash(endWork: { _ in }) { for caller in callers { caller.close() } } }
+
+    // MARK: - The arguments of a step
+
+    func workflowID(_ step: Plan.Step) -> String {
+        step[0] == Plan.scheduledID ? outside.scheduledID ?? step[0] : step[0]
+    }
+
+    /// By `Parameter.id` and `Parameter.run`.
+    func execution(_ step: Plan.Step) -> Temporal.WorkflowExecution {
+        let id = workflowID(step)
+        let known = outside.runIDs[id] ?? []
+        let runID = ["newest": known.last, "previous": known.dropLast().last, "first": known.first][step[1]]
+        return .init(workflowID: id, runID: runID.flatMap { $0 } ?? "")
+    }
+
+    func call(_ kind: Effect.Kind, _ step: Plan.Step) -> Call { auditor.call(kind, step.tag, on: workflowID(step)) }
+
+    // MARK: - Calls
+
+    /// A later step may send the request again.
+    @discardableResult
+    func write<Request: MethodRequest>(
+        _ request: Request, _ step: Plan.Step, noting calls: [Call] = [],
+        isFinal: @escaping (Request.Answer) -> Bool = { _ in true }
+    ) async -> Request.Answer? {
+        let send: () async -> Result<Request.Answer, GRPCStatus> = { [unowned self] in
+            let (path, begin) = (Request.methodPath, outside.now)
+            tallies[path] = (tallies[path].map { $0.sent + 1 } ?? 1, tallies[path].map { $0.open + 1 } ?? 1)
+            var attemptCount = 0
+            let result = await caller(of: step).send(request, noting: calls, isFinal: isFinal) { attemptCount += 1 }
+            if attemptCount == 1, result.isCertain { tallies[path]?.open -= 1 }
+            outside.log.record(
+                "\(step.tag) \(step.words[0]): \(result.summary) after \((outside.now - begin) / 1_000_000) ms")
+            return result
+        }
+        keep(step) {
+            for call in calls { call.isRepeated = true }
+            _ = await send()
+        }
+        guard let answer = try? await send().get() else { return nil }
+        didSucceed(step)
+        return answer
+    }
+
+    func read<Request: MethodRequest>(_ request: Request, _ step: Plan.Step) async -> Request.Answer? {
+        try? await caller(of: step).send(request).get()
+    }
+
+    func keep(_ step: Plan.Step, repetition: @escaping () async -> Void) {
+        repetitions[step.number, default: []].append(repetition)
+    }
+
+    func repeatWrites(ofStep number: Int) async { for repetition in repetitions[number] ?? [] { await repetition() } }
+
+    func didSucceed(_ step: Plan.Step) {
+        guard let action = Action.named[step.words[0]], case .id? = action.parameters.first else { return }
+        features[workflowID(step), default: []].formUnion(
+            step.words.compactMap { Feature.ofWords[$0] } + [action.feature])
+    }
+
+    /// Reads a run, so that the auditor has its history after its deletion.
+    func run(_ execution: Temporal.WorkflowExecution, _ step: Plan.Step) async -> Run? {
+        var named = execution
+        if named.runID.isEmpty {
+            let request = Temporal.DescribeWorkflowExecutionRequest(namespace: defaultNamespace, execution: execution)
+            guard let found = await read(request, step)?.workflowExecutionInfo?.execution else { return nil }
+            named = found
+        }
+        return await caller(of: step).history(of: named).map {
+            Run(workflowID: named.workflowID, runID: named.runID, events: $0)
+        }
+    }
+}
+
+extension Result where Failure == GRPCStatus {
+    fileprivate var isCertain: Bool { if case .failure(let status) = self { status.isRefusal } else { true } }
+    fileprivate var summary: String { if case .failure(let status) = self { "\(status)" } else { "done" } }
+}

@@ -1,0 +1,31 @@
+/// A decision of a worker. Starts, signals and updates carry orders as text, and `WorkflowCode` obeys them.
+struct Order: Sendable {
+    let verb: String
+    let weight: Int
+    var parameters: [Parameter] = []
+
+    static let all: [Order] = [
+        Order(verb: "idle", weight: 3),
+        // `doomed` fails once and for good, and its workflow with it. `single` has one attempt.
+        Order(verb: "step", weight: 6, parameters: [.word(["plain", "single", "slow", "doomed"])]),
+        Order(verb: "steps", weight: 2),
+        Order(verb: "withdraw", weight: 1),
+        Order(verb: "timer", weight: 3, parameters: [.word(["1", "300", "3000"])]),
+        Order(
+            verb: "child", weight: 8,
+            parameters: [
+                .id, .word(["terminating", "terminating", "abandoning", "cancelling"]),
+                .word(["idle", "idle", "work", "complete", "fail", "continue"]),
+            ]),
+        Order(verb: "tell", weight: 6, parameters: [.id, .word(["idle", "idle", "work", "complete", "continue"])]),
+        Order(verb: "askToCancel", weight: 1, parameters: [.id]),
+        Order(verb: "memo", weight: 1),
+        Order(verb: "attribute", weight: 1),
+        Order(verb: "marker", weight: 1),
+        Order(verb: "continue", weight: 4),
+        // It completes when its steps have ended.
+        Order(verb: "finish", weight: 1),
+        Order(verb: "complete", weight: 1),
+        Order(verb: "fail", weight: 1),
+    ]
+}

@@ -1,0 +1,247 @@
+import RaftoralAuditor
+import RaftoralBase
+import RaftoralOperatorMessages
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+import RaftoralTransport
+
+/// One life of a worker. It treats its start, its cache and its tasks as the core of Temporal's SDKs does.
+final class Worker {
+    typealias WorkflowTask = Temporal.PollWorkflowTaskQueueResponse
+    typealias ActivityTask = Temporal.PollActivityTaskQueueResponse
+
+    /// What goes wrong with the next task.
+    enum Mishap: String, CaseIterable { case drop, late, twice, error }
+
+    let machine: ClientMachine
+    var mishap: Mishap?
+    /// The namespace could not be described, so the process ends.
+    var onFailedStart: () -> Void = {}
+    private let identity: String
+    private unowned let outside: Outside
+    private let caller: Caller
+    private var random: SeededRandom
+    private var cache: [String: WorkflowCode] = [:]
+    private let workMillisecondsMax: UInt64
+
+    private static let pollSeconds: UInt64 = 10
+    private static let queue = Temporal.TaskQueue(name: WorkflowCode.queue, kind: .normal)
+
+    init(_ identity: String, on machine: ClientMachine, _ outside: Outside, workMillisecondsMax: UInt64) {
+        (self.identity, self.machine, self.outside) = (identity, machine, outside)
+        self.workMillisecondsMax = workMillisecondsMax
+        random = SeededRandom(seed: machine.environment.randomSeed)
+        caller = Caller(outside, machine.environment, seed: random.next())
+    }
+
+    private var stickyQueue: Temporal.TaskQueue {
+        .init(name: "\(identity)-sticky", kind: .sticky, normalName: WorkflowCode.queue)
+    }
+
+    func begin() {
+        machine.loop.run { [self] in
+            guard case .success = await caller.send(Temporal.DescribeNamespaceRequest(namespace: defaultNamespace))
+            else { return onFailedStart() }
+            for queue in [Self.queue, stickyQueue] {
+                poll(
+                    Temporal.PollWorkflowTaskQueueRequest(
+                        namespace: defaultNamespace, taskQueue: queue, identity: identity)
+                ) {
+                    [self] in await take($0)
+                }
+            }
+            poll(
+                Temporal.PollActivityTaskQueueRequest(
+                    namespace: defaultNamespace, taskQueue: Self.queue, identity: identity)
+            ) {
+                [self] in await execute($0)
+            }
+        }
+    }
+
+    /// Tells the cluster, which ends the polls and the sticky queue.
+    func shutDown(then end: @escaping () -> Void) {
+        let request = Temporal.ShutdownWorkerRequest(
+            namespace: defaultNamespace, stickyTaskQueue: stickyQueue.name, identity: identity)
+        machine.loop.run { [self] in
+            await caller.send(request, patience: 1)
+            end()
+        }
+    }
+
+    func end() { machine.loop.crash(endWork: { _ in }, lastRites: caller.close) }
+
+    private func poll<Request: MethodRequest>(_ request: Request, _ take: @escaping (Request.Answer) async -> Void) {
+        machine.loop.run { [self] in
+            while machine.loop.isAlive {
+                if let task = try? await caller.send(request, timeout: Self.pollSeconds).get() {
+                    machine.loop.run { await take(task) }
+                    await caller.sleep(milliseconds: 1)
+                } else {
+                    await caller.sleep(milliseconds: 500)
+                }
+            }
+        }
+    }
+
+    /// Takes the time of the work. Returns nil if the task gets no answer.
+    private func work() async -> (fails: Bool, answerCount: Int)? {
+        let mishap = self.mishap.take()
+        await caller.sleep(milliseconds: mishap == .late ? 4_500 : random.drawLogarithmic(1...workMillisecondsMax))
+        return mishap == .drop ? nil : (mishap == .error, mishap == .twice ? 2 : 1)
+    }
+
+    // MARK: - Workflow tasks
+
+    func take(_ task: WorkflowTask) async {
+        guard !task.taskToken.isEmpty, let execution = task.workflowExecution else { return }
+        guard var code = await replay(task, of: execution) else { return await fail(task) }
+        outside.hear(of: execution.runID, of: execution.workflowID)
+        let seen = Temporal.payloads(text: ([execution.runID] + code.signals).joined(separator: " "))
+        guard task.query.isEmpty else {
+            await caller.send(
+                Temporal.RespondQueryTaskCompletedRequest(
+                    taskToken: task.taskToken, completedType: .answered, queryResult: seen, namespace: defaultNamespace)
+            )
+            return
+        }
+        cache[execution.runID] = code
+        guard let (fails, answerCount) = await work() else {
+            cache[execution.runID] = nil
+            return
+        }
+        if fails { return await fail(task) }
+        let (tag, digest) = (outside.nextTag(), code.digest)
+        let messages = accept(updatesOf: task, in: &code)
+        let commands = code.commands(
+            of: execution.workflowID, repeatsCron: !outside.isWindingDown, tag: outside.nextTag)
+        outside.auditor.note(Decision(digest: digest, commands: commands), tag: tag)
+        let answers: [WorkflowCode.Command] = messages.map {
+            .protocolMessageCommandAttributes(.init(messageID: $0.id))
+        }
+        let request = Temporal.RespondWorkflowTaskCompletedRequest(
+            taskToken: task.taskToken, commands: (answers + commands).map { .init(attributes: $0) }, identity: tag,
+            stickyAttributes: .init(workerTaskQueue: stickyQueue, scheduleToStartTimeout: .init(seconds: 2)),
+            returnNewWorkflowTask: random.chance(perMille: 700),
+            queryResults: task.queries.mapValues { _ in .init(resultType: .answered, answer: seen) },
+            namespace: defaultNamespace, messages: messages)
+        let call = outside.auditor.call(.decision, tag, on: execution.workflowID)
+        // A task that leaves no event need not be stored.
+        call.mustAct = !request.commands.isEmpty
+        for _ in 0..<answerCount { await complete(request, of: execution, call) }
+    }
+
+    private func complete(
+        _ request: Temporal.RespondWorkflowTaskCompletedRequest, of execution: Temporal.WorkflowExecution, _ call: Call
+    ) async {
+        switch await caller.send(request, noting: [call]) {
+        case .success(let answer):
+            if answer.resetHistoryEventID > 0 { cache[execution.runID] = nil }
+            for activity in answer.activityTasks { machine.loop.run { [self] in await execute(activity) } }
+            if let next = answer.workflowTask { machine.loop.run { [self] in await take(next) } }
+        case .failure(let status):
+            cache[execution.runID] = nil
+            guard status.code == .invalidArgument, status.message != "UnhandledCommand" else { return }
+            outside.log.record("a task of \(execution.workflowID) is refused: \(status.message)")
+        }
+    }
+
+    /// A cached run takes only the events that are new to it. Returns nil if the task does not fit the cache or the history.
+    private func replay(_ task: WorkflowTask, of execution: Temporal.WorkflowExecution) async -> WorkflowCode? {
+        guard !task.isEviction else { return nil }
+        var events = Temporal.events(of: task.history)
+        if !task.nextPageToken.isEmpty {
+            guard let rest = await caller.history(of: execution, from: task.nextPageToken) else { return nil }
+            events += rest
+        }
+        var code = cache[execution.runID] ?? WorkflowCode()
+        let lastID = task.query.isEmpty ? task.startedEventID : .max
+        guard code.eventCount < lastID else { return nil }
+        if events.first?.eventID ?? .max > code.eventCount + 1 {
+            guard let whole = await caller.history(of: execution) else { return nil }
+            // A task's own events may not be stored yet.
+            events = whole.prefix { $0.eventID < events.first?.eventID ?? .max } + events
+            code = WorkflowCode()
+        }
+        for event in events where event.eventID > code.eventCount && event.eventID <= lastID { code.apply(event) }
+        return code
+    }
+
+    private func fail(_ task: WorkflowTask) async {
+        cache[task.workflowExecution?.runID ?? ""] = nil
+        guard task.query.isEmpty else { return }
+        await caller.send(
+            Temporal.RespondWorkflowTaskFailedRequest(
+                taskToken: task.taskToken, cause: .workflowWorkerUnhandledFailure, identity: identity,
+                namespace: defaultNamespace))
+    }
+
+    /// Accepts and completes each update at once.
+    private func accept(updatesOf task: WorkflowTask, in code: inout WorkflowCode) -> [Temporal.Message] {
+        var updates = code.admitted
+        for message in task.messages
+        where !updates.contains(where: { $0.request.meta?.updateID == message.protocolInstanceID }) {
+            guard let request = try? Temporal.Request(decoding: message.body?.value ?? []) else { continue }
+            if case .eventID(let eventID) = message.sequencingID {
+                updates.append((request, eventID))
+            } else {
+                updates.append((request, 0))
+            }
+        }
+        return updates.flatMap { request, eventID -> [Temporal.Message] in
+            code.take(WorkflowCode.orders(in: request))
+            let id = request.meta?.updateID ?? ""
+            let acceptance = Temporal.Acceptance(
+                acceptedRequestMessageID: "\(id)/request", acceptedRequestSequencingEventID: eventID,
+                acceptedRequest: request.encoded())
+            let outcome = Temporal.Outcome(value: .success(Temporal.payloads(text: "1")))
+            let response = Temporal.Response(meta: .init(updateID: id), outcome: outcome.encoded())
+            return [("Acceptance", acceptance.encoded()), ("Response", response.encoded())].map { type, body in
+                .init(
+                    id: "\(id)/\(type)", protocolInstanceID: id,
+                    body: .init(typeUrl: "type.googleapis.com/temporal.api.update.v1.\(type)", value: body))
+            }
+        }
+    }
+
+    // MARK: - Activities
+
+    private func execute(_ task: ActivityTask) async {
+        guard !task.taskToken.isEmpty else { return }
+        let (type, execution) = (task.activityType?.name, task.workflowExecution ?? .init())
+        if !execution.workflowID.isEmpty {
+            outside.auditor.note(Attempt(task))
+            outside.attempts[execution.workflowID] = (task.activityID, execution.runID)
+        }
+        guard var (fails, answerCount) = await work() else { return }
+        for _ in 0..<(type == "slow" ? 3 : 0) where !fails {
+            await caller.sleep(milliseconds: 500)
+            let beat = Temporal.RecordActivityTaskHeartbeatRequest(
+                taskToken: task.taskToken, details: Temporal.payloads(text: "beat"), namespace: defaultNamespace)
+            guard let answer = try? await caller.send(beat).get() else { continue }
+            if answer.cancelRequested {
+                await caller.send(
+                    Temporal.RespondActivityTaskCanceledRequest(taskToken: task.taskToken, namespace: defaultNamespace))
+                return
+            }
+            fails = answer.activityPaused || answer.activityReset
+        }
+        let isDoomed = type == "doomed" && outside.failedActivityIDs.insert(task.activityID).inserted
+        let failure = Temporal.Failure(
+            message: "no luck", failureInfo: .applicationFailureInfo(.init(nonRetryable: isDoomed)))
+        if fails || isDoomed {
+            await caller.send(
+                Temporal.RespondActivityTaskFailedRequest(
+                    taskToken: task.taskToken, failure: failure.encoded(), namespace: defaultNamespace))
+            return
+        }
+        let tag = outside.nextTag()
+        let calls = execution.workflowID.isEmpty ? [] : [outside.auditor.call(.result, tag, on: execution.workflowID)]
+        let request = Temporal.RespondActivityTaskCompletedRequest(
+            taskToken: task.taskToken, result: Temporal.payloads(text: tag), namespace: defaultNamespace)
+        while answerCount > 0 {
+            answerCount -= 1
+            await caller.send(request, noting: calls)
+        }
+    }
+}

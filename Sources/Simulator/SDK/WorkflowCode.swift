@@ -1,0 +1,171 @@
+import RaftoralAuditor
+import RaftoralEngine
+import RaftoralTemporalMessages
+
+/// The code of every workflow of a plan. Its state follows from the events of its run, and it obeys the orders in them.
+struct WorkflowCode {
+    typealias Command = Temporal.Command.Attributes
+
+    static let queue = "work"
+    static let taskTimeout = Temporal.Duration(seconds: 3)
+
+    private(set) var eventCount: Int64 = 0
+    private(set) var digest = HistoryDigest()
+    private(set) var signals: [String] = []
+    /// The updates that a reset has put into the history, and that the code has not accepted yet.
+    private(set) var admitted: [(request: Temporal.Request, eventID: Int64)] = []
+    private var start = Temporal.WorkflowExecutionStartedEventAttributes()
+    /// Those that no completed workflow task has seen.
+    private var orders: [[String]] = []
+    private var ending: String?
+    private var openSteps: [Temporal.HistoryEvent] = []
+    private var withdrawn: Set<Int64> = []
+
+    private static let endings = ["finish", "complete", "fail", "continue", "cancel"]
+
+    /// A text is a tag, and then orders with commas between them.
+    static func orders(in payloads: [UInt8]) -> [[String]] {
+        Temporal.text(of: payloads).drop { $0 != " " }.split(separator: ",").flatMap { order -> [[String]] in
+            let words = order.split(separator: " ").map(String.init)
+            return words == ["work"] ? [["step", "plain"], ["finish"]] : words.isEmpty ? [] : [words]
+        }
+    }
+
+    static func orders(in update: Temporal.Request) -> [[String]] {
+        orders(in: (try? Temporal.Input(decoding: update.input))?.args ?? [])
+    }
+
+    mutating func apply(_ event: Temporal.HistoryEvent) {
+        eventCount = event.eventID
+        digest.add(event)
+        if event.beginsStep { openSteps.append(event) }
+        if let ended = event.endedEventID, let place = openSteps.firstIndex(where: { $0.eventID == ended }) {
+            if case .activityTaskScheduledEventAttributes(let step) = openSteps.remove(at: place).attributes,
+                step.activityType?.name == "doomed", event.eventType == .activityTaskFailed
+            {
+                take([["fail"]])
+            }
+        }
+        switch event.attributes {
+        case .workflowExecutionStartedEventAttributes(let attributes):
+            start = attributes
+            take(Self.orders(in: attributes.input))
+        case .workflowExecutionSignaledEventAttributes(let signal):
+            signals.append(signal.signalName)
+            take(Self.orders(in: signal.input))
+        case .workflowExecutionUpdateAdmittedEventAttributes(let update):
+            if let request = try? Temporal.Request(decoding: update.request) {
+                admitted.append((request, event.eventID))
+            }
+        case .workflowExecutionUpdateAcceptedEventAttributes(let update):
+            admitted.removeAll { $0.request.meta?.updateID == update.protocolInstanceID }
+            let request = (try? Temporal.Request(decoding: update.acceptedRequest)) ?? .init()
+            take(Self.orders(in: request).filter { Self.endings.contains($0[0]) })
+        case .workflowExecutionCancelRequestedEventAttributes: take([["withdraw"], ["cancel"]])
+        case .activityTaskCancelRequestedEventAttributes(let request): withdrawn.insert(request.scheduledEventID)
+        case .workflowTaskCompletedEventAttributes: orders = []
+        default: break
+        }
+    }
+
+    mutating func take(_ new: [[String]]) {
+        for order in new {
+            if !Self.endings.contains(order[0]) {
+                orders.append(order)
+            } else if ending == nil || ending == "finish" {
+                ending = order[0]
+            }
+        }
+    }
+
+    /// - Parameter tag: returns a new tag for each step.
+    /// - Parameter repeatsCron: false when the work is over, so that the cluster comes to rest.
+    func commands(of workflowID: String, repeatsCron: Bool, tag: () -> String) -> [Command] {
+        var commands = orders.flatMap { self.commands(for: $0, of: workflowID, tag) }
+        let isBusy = !openSteps.isEmpty || !commands.isEmpty
+        if orders.contains(["withdraw"]) { commands += withdrawals }
+        guard repeatsCron || start.cronSchedule.isEmpty else { return commands }
+        switch ending {
+        case "finish" where !isBusy, "complete": commands.append(.completeWorkflowExecutionCommandAttributes(.init()))
+        case "fail":
+            let failure = Temporal.Failure(message: "no luck", failureInfo: .applicationFailureInfo(.init()))
+            commands.append(.failWorkflowExecutionCommandAttributes(.init(failure: failure.encoded())))
+        case "cancel": commands.append(.cancelWorkflowExecutionCommandAttributes(.init()))
+        case "continue":
+            commands.append(
+                .continueAsNewWorkflowExecutionCommandAttributes(
+                    .init(workflowTaskTimeout: Self.taskTimeout, retryPolicy: start.retryPolicy)))
+        default: break
+        }
+        return commands
+    }
+
+    private var withdrawals: [Command] {
+        openSteps.filter { !withdrawn.contains($0.eventID) }.compactMap { step in
+            switch step.attributes {
+            case .activityTaskScheduledEventAttributes:
+                .requestCancelActivityTaskCommandAttributes(.init(scheduledEventID: step.eventID))
+            case .timerStartedEventAttributes(let timer): .cancelTimerCommandAttributes(.init(timerID: timer.timerID))
+            default: nil
+            }
+        }
+    }
+
+    private func commands(for order: [String], of workflowID: String, _ tag: () -> String) -> [Command] {
+        let rest = { (place: Int) in order.dropFirst(place).joined(separator: " ") }
+        let other = order.count > 1 ? order[1] : ""
+        // An order for a workflow's own id would be refused, and its task would fail without end.
+        if ["child", "tell", "askToCancel"].contains(order[0]), other == workflowID { return [] }
+        switch order[0] {
+        case "step": return [Self.activity(other, id: tag())]
+        case "steps": return (0..<3).map { _ in Self.activity("slow", id: tag()) }
+        case "timer":
+            let time = Temporal.Duration(milliseconds: Int64(other) ?? 1)
+            return [.startTimerCommandAttributes(.init(timerID: tag(), startToFireTimeout: time))]
+        case "child" where order.count > 2:
+            let policy: Temporal.ParentClosePolicy =
+                order[2] == "abandoning" ? .abandon : order[2] == "cancelling" ? .requestCancel : .terminate
+            let child = Temporal.StartChildWorkflowExecutionCommandAttributes(
+                workflowID: other, workflowType: start.workflowType, taskQueue: .init(name: Self.queue),
+                input: Temporal.payloads(text: "\(tag()) \(rest(3))"), workflowTaskTimeout: Self.taskTimeout,
+                parentClosePolicy: policy)
+            return [.startChildWorkflowExecutionCommandAttributes(child)]
+        case "tell":
+            return ["idle", rest(2), "idle"].map {
+                .signalExternalWorkflowExecutionCommandAttributes(
+                    .init(
+                        execution: .init(workflowID: other), signalName: tag(),
+                        input: Temporal.payloads(text: "- \($0)")))
+            }
+        case "askToCancel": return [.requestCancelExternalWorkflowExecutionCommandAttributes(.init(workflowID: other))]
+        case "memo":
+            let value = Temporal.Payload(metadata: Self.json, data: Array("\"\(tag())\"".utf8))
+            return [
+                .modifyWorkflowPropertiesCommandAttributes(
+                    .init(upsertedMemo: .init(fields: ["note": value.encoded()])))
+            ]
+        case "attribute":
+            let value = Temporal.Payload(metadata: Self.json, data: Array("\"\(tag())\"".utf8))
+            let attributes = Temporal.SearchAttributes(indexedFields: ["Note": value])
+            return [.upsertWorkflowSearchAttributesCommandAttributes(.init(searchAttributes: attributes))]
+        case "marker": return [.recordMarkerCommandAttributes(.init(markerName: tag()))]
+        default: return []
+        }
+    }
+
+    private static let json = ["encoding": Array("json/plain".utf8)]
+
+    static func retryPolicy(attempts: Int32) -> Temporal.RetryPolicy {
+        .init(
+            initialInterval: .init(milliseconds: 100), maximumInterval: .init(milliseconds: 500),
+            maximumAttempts: attempts)
+    }
+
+    private static func activity(_ type: String, id: String) -> Command {
+        .scheduleActivityTaskCommandAttributes(
+            .init(
+                activityID: id, activityType: .init(name: type), taskQueue: .init(name: queue),
+                startToCloseTimeout: .init(seconds: 4), retryPolicy: retryPolicy(attempts: type == "single" ? 1 : 0),
+                requestEagerExecution: id.utf8.last.map { $0 % 3 == 0 } ?? false))
+    }
+}

@@ -1,0 +1,53 @@
+import Foundation
+import RaftoralSimulator
+
+/// What the seeds of a run have reached together.
+struct Coverage {
+    /// The number of seeds for each item. Its first word is its kind.
+    private var counts: [String: Int] = [:]
+
+    private static let prefix = "coverage|"
+
+    /// How one process tells it to the other.
+    static func line(of outcome: SimulationOutcome, marks: Set<String>) -> String {
+        let kinds: [(String, Set<String>)] = [
+            ("mark", marks), ("pair", outcome.examined?.meetings ?? []),
+            ("expected", Set(outcome.examined?.expectedFailures ?? [])),
+        ]
+        return prefix + kinds.flatMap { kind, names in names.sorted().map { "\(kind) \($0)" } }.joined(separator: "|")
+    }
+
+    /// Returns false if the line is not one of `line(of:marks:)`.
+    mutating func add(_ line: String) -> Bool {
+        guard line.hasPrefix(Self.prefix) else { return false }
+        for item in line.split(separator: "|").dropFirst() { counts[String(item), default: 0] += 1 }
+        return true
+    }
+
+    func summary(inDetail: Bool) -> [String] {
+        var lines = counts.filter { $0.key.hasPrefix("expected ") }.sorted(by: <).map {
+            "expected failure in \($1) seeds: \($0.dropFirst("expected ".count))"
+        }
+        for (kind, all, verb) in [
+            ("mark", Self.marks, "reached"), ("pair", ExaminationReport.allMeetings.sorted(), "met"),
+        ] {
+            let missed = all.filter { counts["\(kind) \($0)"] == nil }
+            guard missed.count < all.count else { continue }
+            lines.append(
+                "\(all.count - missed.count) of \(all.count) \(kind == "mark" ? "marks" : "pairs of features") \(verb)")
+            if inDetail { lines += missed.map { "  never \(verb): \($0)" } }
+        }
+        return lines
+    }
+
+    /// The names in the calls of `reached`, from the sources that this program was built from.
+    private static var marks: [String] {
+        let sources = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
+        let files = FileManager.default.enumerator(atPath: sources.path)?.compactMap { $0 as? String } ?? []
+        return files.filter { $0.hasSuffix(".swift") && !$0.hasPrefix("Generated") && !$0.hasPrefix("Simulator") }
+            .flatMap { file -> [String] in
+                let text = (try? String(contentsOf: sources.appendingPathComponent(file), encoding: .utf8)) ?? ""
+                return text.components(separatedBy: "reached(\"").dropFirst().map { String($0.prefix { $0 != "\"" }) }
+            }.sorted()
+    }
+}

@@ -49,6 +49,7 @@ extension ExecutionMachine {
             if case .start(let start) = command, rules.recordsCallers { change.principal = start.principal }
             let run = enter(Target(command))
             if run == nil, isFrozen(Target(command)) || scope.isSpread && strays.isInOtherShard(Target(command)) {
+                reached("a Swift workflow's command meets a frozen or moved run")
                 throw .moved
             }
             if run?.isHeld == true || scope.isClosed, let reason = obstacle(to: Target(command)) {
@@ -86,7 +87,10 @@ extension ExecutionMachine {
         _ command: ExecutionCommand, _ context: ApplyContext, offers: [TaskOffer] = [], by principal: [UInt8] = []
     ) -> (result: ExecutionResult, effects: [ExecutionEffect]) {
         var context = context
-        if admit(&context) != nil { return (.duplicate, []) }
+        if admit(&context) != nil {
+            reached("a repeated proposal is dropped as a duplicate")
+            return (.duplicate, [])
+        }
         var change = makeChange(context)
         // As in earlier releases, this entry delivers no message and drops no piece of a reset.
         if case .adoptFunctions(let adoption) = command {
@@ -103,7 +107,10 @@ extension ExecutionMachine {
                 throw hasMoved(context.namespace) ? .moved : .namespaceNotFound(context.namespace)
             }
             let run = enter(command.runTarget)
-            if run == nil, isFrozen(command.runTarget) { throw .moved }
+            if run == nil, isFrozen(command.runTarget) {
+                reached("an entry of the leader meets a frozen run")
+                throw .moved
+            }
             if run?.isHeld == true || scope.isClosed { try requireAvailability(for: command) }
             if let run { change.allow(affordable(command.receivers(from: run), beside: run, lookUp)) }
             result = try perform(rules.obeysAllFields ? command : Rules.withoutNewFields(command), &change)
@@ -174,7 +181,10 @@ extension ExecutionMachine {
         -> ExecutionResult
     {
         guard rules.admits(commandOfLevel: command.requiredLevel) else { throw .outdated }
-        if scope.isSpread, strays.isForOtherShard(command) { throw .moved }
+        if scope.isSpread, strays.isForOtherShard(command) {
+            reached("a command names a run that a halving has given away")
+            throw .moved
+        }
         return try command.apply(in: self, &change)
     }
 

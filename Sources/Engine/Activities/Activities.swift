@@ -252,7 +252,10 @@ package struct ActivityPart: RunPart {
             let continues =
                 run.kind == .activity && change.rules.countsStandaloneAttempts
                 ? beginsAnew || decision.retryState == .inProgress : decision != .never(.nonRetryableFailure)
-            if continues { decision = .after(milliseconds: 0) }
+            if continues {
+                reached("a pause or a reset gives an activity a further attempt")
+                decision = .after(milliseconds: 0)
+            }
         }
         guard case .after(let delay) = decision else { return decision.retryState }
         if !beginsAnew { activity.attempt = activity.attempt.saturatingSum(1) }
@@ -277,7 +280,10 @@ package struct ActivityPart: RunPart {
         let requestedID = run.append(
             .activityTaskCancelRequested(scheduledEventID: scheduledID, workflowTaskCompletedEventID: completedID),
             change)
-        guard let index = run.activityMemory.open.index(ofEvent: scheduledID) else { return }
+        guard let index = run.activityMemory.open.index(ofEvent: scheduledID) else {
+            reached("a workflow cancels an activity whose end it has not seen")
+            return
+        }
         modify(index) { $0.cancelRequestedEventID = requestedID }
         // A worker that has it hears of it by its next heartbeat.
         guard !self[index].isStarted else { return }

@@ -90,6 +90,7 @@ extension ActivityPart {
             if request.resetHeartbeat { $0.heartbeatDetails = [] }
             if !request.keepPaused { $0.pause = nil }
             if $0.isStarted {
+                reached("an activity is reset while a worker has it")
                 $0.isReset = true
                 $0.clearsHeartbeat = request.resetHeartbeat
             } else {

@@ -64,7 +64,10 @@ extension ExecutionCommand.CancelStandaloneActivity: RulesLevelCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.find(.activity, id: request.activityID, runID: request.runID)
         let earlier = run.standaloneActivity.cancellation
-        if !request.requestID.isEmpty, earlier?.requestID.isExactly(request.requestID) == true { return .done }
+        if !request.requestID.isEmpty, earlier?.requestID.isExactly(request.requestID) == true {
+            reached("a standalone activity's cancellation is repeated")
+            return .done
+        }
         let index = try run.asActivity.openIndex()
         if let earlier { throw .precondition("cancellation already requested with request ID \(earlier.requestID)") }
         return engine.update(run, &change) { run, change in

@@ -10,7 +10,10 @@ extension ActivityPart {
         guard let index = run.activityMemory.open.index(ofEvent: start.scheduledEventID), self[index].isWaiting,
             self[index].attempt == start.attempt, run.version.takes(self[index], on: WorkerVersion(start.version)),
             start.taskQueue.isEmpty || start.taskQueue.isExactly(self[index].attributes.taskQueue.name)
-        else { throw .notFound("the activity task is gone") }
+        else {
+            reached("a hand-out meets an activity task that is gone")
+            throw .notFound("the activity task is gone")
+        }
         if run.version.mustMove(before: WorkerVersion(start.version)) {
             run.version.move(to: WorkerVersion(start.version), &change)
             return .done
@@ -93,6 +96,7 @@ extension ActivityPart {
         modify(index) { ($0.startedIndex, $0.slot) = (0, nil) }
         let requestedID = self[index].cancelRequestedEventID
         if requestedID > 0 {
+            reached("a returned activity has been cancelled meanwhile")
             close(
                 at: index,
                 .activityTaskCanceled(
@@ -100,6 +104,7 @@ extension ActivityPart {
             return .done
         }
         if self[index].pause != nil, change.rules.pausesReturnedAttempts {
+            reached("a returned activity has been paused meanwhile")
             modify(index) { $0.isQueued = false }
             return .done
         }
@@ -115,6 +120,7 @@ extension ActivityPart {
         guard let index, mayWait || self[index].isStarted,
             target.originRunID.isEmpty || target.originRunID == run.reset.origin(ofEvent: self[index].scheduledEventID)
         else {
+            reached("a report names an activity's attempt that is over")
             throw .notFound("invalid activityID or activity already timed out or completed")
         }
         return index
@@ -124,6 +130,7 @@ extension ActivityPart {
     func reclaim(_ token: TaskToken, _ change: borrowing Change) throws(ExecutionRejection) -> TaskToken {
         let (entry, now, check) = (change.index, change.now, run.makeTokenCheck(change))
         let index = try attemptIndex(ActivityTarget(token: token), change.rules)
+        reached("a poll reclaims an activity whose answer was lost")
         modify(index) {
             ($0.startedIndex, $0.startedMilliseconds, $0.heartbeatMilliseconds, $0.tokenCheck) = (
                 entry, now, now, check

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -60,6 +61,7 @@ extension ExecutionMachine {
             let run = Target(target).name(in: scope.number).flatMap(lookUp),
             run.namespace === scope, let index = run.state.lingeringAttempts.firstIndex(where: isMeant)
         else { return false }
+        reached("a lingering attempt reports after the end of its run")
         update(run, &change) { run, change in
             let attempt = run.state.lingeringAttempts[index]
             let timeout = attempt.heartbeatTimeoutMilliseconds

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 
 /// The feature that has the progress of batch jobs.
@@ -38,6 +39,7 @@ extension ExecutionMachine {
         guard !step.newestRunID.isEmpty, case .workflow(let id, "") = command.runTarget else { return }
         let newest = try find(.init(workflowID: id))
         guard newest.state.runID != step.newestRunID else { return }
+        reached("a batch step finds a newer run of its workflow")
         // This ends the chain, which could otherwise stay ahead of the job indefinitely.
         if case .delete = command, newest.state.firstRunID == step.firstRunID { _ = try perform(command, &change) }
         throw .outdated
@@ -75,8 +77,12 @@ extension ExecutionCommand.BatchStep: AnyLevelCommand {
         }
         guard let keeper = engine.components.lazy.compactMap({ $0 as? any JobKeeper }).first,
             keeper.isNext(step, in: engine.scope.number)
-        else { throw .outdated }
+        else {
+            reached("a batch step comes late or twice")
+            throw .outdated
+        }
         if let reason = engine.obstacle(to: runTarget) {
+            reached("a batch step meets a held run or an import")
             keeper.didPutOff(step, reason: reason)
             throw .exhausted(reason)
         }

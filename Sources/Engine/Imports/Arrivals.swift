@@ -124,7 +124,10 @@ private struct ArrivingRun {
             throw .exists("another namespace or workflow of this cluster has the id of \(name): delete that run first")
         }
         if known.state.isDeleted { throw .exists("\(name) is still being deleted here: try again in a minute") }
-        guard let hold = known.hold.current else { return .present }
+        guard let hold = known.hold.current else {
+            reached("an import meets a run that is here and not held")
+            return .present
+        }
         if hold.stage == .exported { throw .exists("an export holds \(name) here: release or delete it first") }
         // A first read may arrive after the second one. A later import takes over what an earlier one has left.
         let isTakeover = hold.holder != journal.id && state.hold?.isFinal == true

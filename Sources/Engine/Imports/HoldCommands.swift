@@ -61,10 +61,12 @@ extension ExecutionCommand.HoldRun: TransferCommand {
             throw run.refusal("calls or handles a Nexus operation, which cannot move: let the operation end")
         }
         if !isForced, let activity = activity(of: run, in: engine) {
+            reached("a hold meets a task at a worker or a closing parent")
             throw .notReady("workflow '\(execution.workflowID)' \(activity): try again when that has ended")
         }
         // No history says whether an unanswered message has acted.
         guard Set(blockedMessages).isSuperset(of: run.outbox.remote.map(\.key.id)) else {
+            reached("a hold meets an unanswered message to another shard")
             throw .notReady("workflow '\(execution.workflowID)' waits for the answer to a message to another group")
         }
         engine.update(run, &change) { $0.hold.begin(for: holder, &$1) }
@@ -97,7 +99,10 @@ extension ExecutionCommand.ReleaseRun: TransferCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.find(execution)
-        guard let hold = run.hold.current else { return .done }
+        guard let hold = run.hold.current else {
+            reached("a release meets a run that is not held")
+            return .done
+        }
         guard heldMilliseconds == 0 || heldMilliseconds == hold.heldMilliseconds else {
             throw run.refusal("is held by a later move: finish or undo that one")
         }
@@ -119,6 +124,7 @@ extension ExecutionCommand.ReleaseRun: TransferCommand {
             let index = parent.children.childIndex(ofEvent: run.state.parent?.initiatedEventID ?? 0),
             parent.children.open[index].execution.runID == run.state.firstRunID
         {
+            reached("an imported child finds its parent")
             run.state.parent?.run = parent.id.index
         }
         run.outbox.sendFirst(run.hold.adoptions)

@@ -92,7 +92,10 @@ extension ExecutionMachine {
     func obstacle(to target: Target) -> String? {
         guard rules.readsStore else { return nil }
         let run = target.name(in: scope.number).flatMap(lookUp).flatMap { $0.namespace === scope ? $0 : nil }
-        if let run, run.isHeld { return run.hold.refusal }
+        if let run, run.isHeld {
+            reached("a command meets a held run")
+            return run.hold.refusal
+        }
         guard scope.isClosed, run?.isRunning != true, case .workflow(let id, _) = target else { return nil }
         return scope.closedRefusal(of: id)
     }

@@ -116,6 +116,7 @@ package struct ChildPart: RunPart {
         guard !run.isRunning, !runID.isEmpty, child.parentClosePolicy != .abandon,
             !change.injectedBugs.missesLateChildren
         else { return }
+        reached("a child in another shard starts after its parent's end")
         let execution = Temporal.WorkflowExecution(workflowID: child.workflowID, runID: runID)
         run.outbox.send(.parentClosed(.init(child: execution, policy: child.parentClosePolicy)))
     }
@@ -136,7 +137,10 @@ package struct ChildPart: RunPart {
     func didEnd(_ end: EventAttributes, _ change: inout Change) {
         guard run.isRunning, let initiatedID = end.endedChild, childIndex(ofEvent: initiatedID) != nil,
             !run.state.bufferedEvents.contains(where: { $0.attributes?.endedChild == initiatedID })
-        else { return }
+        else {
+            reached("a child's end comes late or twice")
+            return
+        }
         run.record(end, &change)
     }
 

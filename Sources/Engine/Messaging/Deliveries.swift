@@ -46,6 +46,7 @@ package struct Deliveries {
                 continue
             }
             if mustWait(message, of: sender) || waitsForRelease(message, of: sender) {
+                reached("a message waits for a held run, a protected task or limits")
                 engine.update(sender, &change) { $0.outbox.postpone($1) }
                 continue
             }
@@ -123,7 +124,10 @@ package struct Deliveries {
             engine.update(parent, &change) { $0.children.didFind(runID, child, message.initiatedEventID, &$1) }
             return
         }
-        guard parent.isRunning || child.parentClosePolicy == .abandon else { return }
+        guard parent.isRunning || child.parentClosePolicy == .abandon else {
+            reached("a child's start is dropped because its parent has ended")
+            return
+        }
         let answer = start(child, message, for: parent.asSender(of: message), parent.request.priority, nil, &change)
         report(answer, to: message, of: parent, &change)
     }
@@ -155,6 +159,7 @@ package struct Deliveries {
 
     func deliver(_ closed: ParentClosed, from parent: ParentExecution, _ change: inout Change) {
         guard let child = current(closed.child), child.isRunning, isParent(parent, of: child) else {
+            reached("a parent close policy finds its child ended or taken over")
             return
         }
         if closed.policy == .requestCancel {

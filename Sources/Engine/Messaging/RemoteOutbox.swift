@@ -89,6 +89,7 @@ extension OutboxPart {
         next.remoteOutbox = remote.filter(isInherited).map { inherited in
             guard case .startChild(var child)? = inherited.message.content else { return inherited }
             var start = inherited
+            reached("a reset inherits a child's start that is in another shard")
             child.parentClosePolicy = policies[inherited.message.initiatedEventID] ?? child.parentClosePolicy
             start.message.content = .startChild(child)
             return start
@@ -113,6 +114,7 @@ extension OutboxPart {
             guard case .adoption(var adoption)? = remote[place].message.content,
                 adoption.child.initiatedEventID == initiatedID
             else { continue }
+            reached("an adoption hears the answer to a child's start in flight")
             (adoption.child.execution.runID, adoption.runID) = (runID, runID)
             run.state.remoteOutbox[place].message.content = .adoption(adoption)
             if runID.isEmpty { removeRemote(at: place) }
@@ -122,6 +124,7 @@ extension OutboxPart {
     /// The search for the last run of the child continues with a new message in the place of the answered one.
     func continueAdoption(_ answered: RemoteMessage, at place: Int, _ answer: MessageAnswer, _ change: inout Change) {
         guard case .adoption(var adoption)? = answered.message.content else { return }
+        reached("an adoption in another shard follows a child's chain")
         (adoption.runID, adoption.importedCount) = (answer.runID, answer.importedCount)
         var next = answered
         (next.key.id, next.message.content) = (change.makeMessageID(), .adoption(adoption))

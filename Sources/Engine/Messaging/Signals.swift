@@ -54,7 +54,10 @@ package struct SignalPart: RunPart {
             if knows(request.requestID, change.rules) { return .done }
             try requireRoomForSignalID(change)
         }
-        if run.workflowTask.isProtected { throw .closing }
+        if run.workflowTask.isProtected {
+            reached("a signal meets a protected workflow task")
+            throw .closing
+        }
         if run.isSwiftWorkflow, run.history.byteCount + request.input.count > change.limits.historyByteCountPerRunMax {
             throw .invalid("the workflow's history has \(run.history.byteCount) bytes, and no space for the signal")
         }
@@ -131,7 +134,10 @@ extension ExecutionCommand.Signal: AnyLevelCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let found = try engine.find(request.workflowExecution)
-        if found.signals.knows(request.requestID, engine.rules), !found.isRunning { return .done }
+        if found.signals.knows(request.requestID, engine.rules), !found.isRunning {
+            reached("a repeated signal meets a run that has ended")
+            return .done
+        }
         let run = try engine.running(request.workflowExecution)
         try engine.requireSpace(change)
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in

@@ -33,6 +33,7 @@ extension OutboxPart {
         }
         for var echo in former.remote where echo.keepsOrderInChain && !omitted.contains(echo.key.receiverHash) {
             echo.message.initiatedEventID = 0
+            reached("a successor repeats an unanswered remote message")
             run.state.remoteOutbox.append(echo)
         }
         measure()
@@ -43,6 +44,7 @@ extension OutboxPart {
         guard case .startChild(let child)? = echo.message.content, child.parentClosePolicy == .terminate,
             !answer.runID.isEmpty
         else { return }
+        reached("a successor ends a child that starts after its parent's end")
         let closed = ParentClosed(child: .init(workflowID: child.workflowID, runID: answer.runID), policy: .terminate)
         var next = RemoteMessage(
             key: echo.key, message: .init(content: .parentClosed(closed)), receiverID: echo.receiverID,

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -55,6 +56,7 @@ package struct CallbackPart: RunPart {
 
     func pass(toReset next: inout ExecutionState) {
         next.callbacks = all.filter { $0.updateID.isEmpty || $0.state == .standby }.map { callback in
+            reached("a reset takes over a completion callback")
             var callback = callback
             (callback.state, callback.attempts, callback.isDismissed) = (.standby, NexusAttempts(), false)
             callback.isRemote = false

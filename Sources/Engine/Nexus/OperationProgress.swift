@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -74,7 +75,10 @@ extension PendingOperation {
     }
 
     mutating func take(_ end: ExecutionCommand.EndNexusAttempt, at now: Int64) -> [OperationStep] {
-        guard end.isCancellation == isStarted, currentAttempts?.dueMilliseconds ?? 0 > 0 else { return [] }
+        guard end.isCancellation == isStarted, currentAttempts?.dueMilliseconds ?? 0 > 0 else {
+            reached("the outcome of a Nexus attempt comes late or twice")
+            return []
+        }
         let outcome = end.outcome.bounded
         switch outcome.kind {
         case .retry:
@@ -102,6 +106,7 @@ extension PendingOperation {
         let begin = end
         end.links = []
         guard !isStarted else { return [.ended(end)] }
+        reached("a Nexus callback overtakes the handler's answer")
         start(token: begin.token, at: now)
         return [.started(begin), .ended(end)]
     }

@@ -200,10 +200,16 @@ extension ExecutionMachine {
         _ reference: OperationReference, with outcome: NexusOutcome, deliveryID: Int64 = 0, _ change: inout Change
     ) -> Bool {
         guard let run = lookUp(reference.name) else { return false }
-        if run.operations.hasTaken(deliveryID) { return true }
+        if run.operations.hasTaken(deliveryID) {
+            reached("a Nexus result from another group arrives twice")
+            return true
+        }
         guard run.isRunning, let namespace = run.namespace,
             let index = run.state.operations.firstIndex(where: { $0.scheduled.requestID == reference.requestID })
-        else { return false }
+        else {
+            reached("a Nexus result arrives after its operation is over")
+            return false
+        }
         let own = scope
         scope = namespace
         defer { scope = own }

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -21,7 +22,10 @@ package struct PausePart: RunPart {
         _ request: Temporal.PauseWorkflowExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         try requireWorker()
-        if run.state.pauses.contains(where: { request.requestID.repeats($0.requestID) }) { return .done }
+        if run.state.pauses.contains(where: { request.requestID.repeats($0.requestID) }) {
+            reached("a workflow's pause is repeated")
+            return .done
+        }
         guard !run.isPaused else { throw .precondition("workflow is already paused.") }
         let event = EventAttributes.workflowExecutionPausedEventAttributes(
             .init(identity: request.identity, reason: request.reason, requestID: request.requestID))
@@ -39,7 +43,10 @@ package struct PausePart: RunPart {
         _ request: Temporal.UnpauseWorkflowExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         try requireWorker()
-        if run.state.pauses.contains(where: { request.requestID.repeats($0.unpauseRequestID) }) { return .done }
+        if run.state.pauses.contains(where: { request.requestID.repeats($0.unpauseRequestID) }) {
+            reached("the end of a workflow's pause is repeated")
+            return .done
+        }
         guard run.isPaused else { throw .precondition("workflow is not paused.") }
         let event = EventAttributes.workflowExecutionUnpausedEventAttributes(
             .init(identity: request.identity, reason: request.reason, requestID: request.requestID))

@@ -202,6 +202,7 @@ package struct SlotPart: RunPart {
             limit.countingIndex == 0, newest.slot.passesLoans(to: restored)
         {
             if !rules.comparesSlotKeys || newest === run || limit.keyLimit == nil || held.isSame(as: wanted) {
+                reached("a reset takes over the slot of the running workflow")
                 (restored.slot, restored.lentIndex) = (held, newest.state.lentIndex)
                 restored.borrowedIndex = newest.state.borrowedIndex
                 return
@@ -213,6 +214,7 @@ package struct SlotPart: RunPart {
         }
         if namespace.isSpread { try namespace.ask(for: SharedLimit(limit), key: wanted.key, hasRoom: hasRoom) }
         guard hasRoom else {
+            reached("a reset is refused by a full limit")
             throw .exhausted(
                 "workflow '\(run.state.request.workflowID)' cannot be reset now: as many runs of '\(type)' run as their limit allows. "
                     + "Try again later, or raise the limit")

@@ -50,6 +50,7 @@ extension SlotPart {
         guard run.state.lentIndex == 0 else { return }
         if let successor = run.successor, successor.initiator != .cronSchedule, passesSlot(to: successor.state.request)
         {
+            reached("a successor takes over a borrowed slot")
             (successor.state.borrowedIndex, run.state.borrowedIndex) = (run.state.borrowedIndex, 0)
         } else {
             send(.repay, to: run.state.parent?.execution ?? run.execution)

@@ -10,6 +10,7 @@ extension Repair {
         guard newest === base, base.workflowTask.previousStartedEventID == previousStartedEventID,
             base.isRunning || !wasRunning, base.state.isCancelRequested == wasCancelRequested
         else {
+            reached("a repair finds that its workflow has changed")
             throw .outdated
         }
     }

@@ -116,12 +116,14 @@ extension Resets {
         -> OutgoingMessage?
     {
         if case .unread(let runID) = last {
+            reached("an adoption continues its search in a later entry")
             return OutgoingMessage(content: .adoption(.init(child: child, runID: runID)))
         }
         guard case .found(let last) = last else { return nil }
         // The next run has not arrived. It finds its parent at its own release.
         if last.hold.isImported, last.nextRunID != nil { return nil }
         if let event = last.history.last, let end = last.children.childEnd(event, child.initiatedEventID) {
+            reached("an adoption finds that its child has ended")
             run.children.didEnd(end, &change)
             return nil
         }
@@ -152,6 +154,7 @@ extension Resets {
         if last.hold.isImported, last.nextRunID != nil { return }
         engine.update(last, &change) { child, _ in
             if let end = child.history.last.flatMap({ child.children.childEnd($0, eventID) }) {
+                reached("an adoption by message finds that its child has ended")
                 return child.outbox.send(
                     .childEnd(.init(run: parent, event: .init(eventType: end.eventType, attributes: end))))
             }

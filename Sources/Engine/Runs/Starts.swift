@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -28,9 +29,11 @@ package struct RunStarts {
         if let last {
             // Whatever is said about the id: who asks again for an update gets its outcome.
             if let updateID = start.update?.request?.meta?.updateID, last.updates.knows(updateID, engine.rules) {
+                reached("a start repeats an update that the last run knows")
                 return .started(last.id.index, runID: last.state.runID, isNew: false)
             }
             if let signal = start.signal, last.signals.knows(signal.requestID, engine.rules) {
+                reached("a start repeats a signal that the last run knows")
                 return .started(last.id.index, runID: last.state.runID, isNew: false)
             }
             if start.signal == nil, last.hasAttached(request.requestID) {

@@ -146,7 +146,10 @@ struct RunChain {
         let decision = policy.nextAttempt(
             after: run.state.attempt, failure, now: change.now, end: run.state.chainExpiresMilliseconds, change.rules)
         guard case .after(let delay) = decision else { return (scheduled, decision.retryState) }
-        if endsChain(change.rules) { return (nil, .cancelRequested) }
+        if endsChain(change.rules) {
+            reached("a cancellation prevents the retry of a workflow")
+            return (nil, .cancelRequested)
+        }
         let next = makeSuccessor(
             run.request, attempt: run.state.attempt.saturatingSum(1), after: delay, .retry, failure: failure,
             result: run.state.lastCompletionResult, change)

@@ -8,7 +8,10 @@ extension ExecutionCommand.Split: GroupCommand {
     var freesSpace: Bool { true }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        guard engine.splits.takes(plan: plan) else { throw .outdated }
+        guard engine.splits.takes(plan: plan) else {
+            reached("a late split is refused")
+            throw .outdated
+        }
         if let reason = engine.obstacle(toMoving: namespaces) {
             engine.split = SplitRecord(plan: plan, phase: .aborted)
             throw .precondition(reason)
@@ -39,11 +42,15 @@ extension ExecutionCommand.EndSplit: GroupCommand {
             } else if isCommitted || engine.injectedBugs.dropsWithoutCommit {
                 engine.splits.handOver(open, to: plan, &change)
             } else {
+                reached("an aborted split thaws its namespaces")
                 engine.splits.thaw()
             }
         } else {
             // The plan never froze here: it was aborted before, or this state is of a recovered replica that has missed it.
-            guard engine.splits.takes(plan: plan) else { throw .outdated }
+            guard engine.splits.takes(plan: plan) else {
+                reached("a late end of a split is refused")
+                throw .outdated
+            }
             if isCommitted { engine.splits.catchUp(with: self, &change) }
         }
         (record.phase, record.namespaces, record.halved) = (isCommitted ? .committed : .aborted, [], [])

@@ -114,7 +114,10 @@ struct SwiftCommands {
     private func record(
         _ record: HistoryEvent, in run: Execution, _ function: WorkflowRun, _ change: inout Change
     ) throws(CommandRejection) -> HistoryEvent? {
-        if let known = try function.known(record) { return known }
+        if let known = try function.known(record) {
+            reached("a Swift run records a position twice")
+            return known
+        }
         try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))
         engine.update(run, &change) { $0.swift.add(record, $1) }
         return nil
@@ -131,6 +134,7 @@ struct SwiftCommands {
     ) throws(CommandRejection) -> (run: Execution, function: WorkflowRun) {
         let (run, function) = try running(id)
         guard function.epoch == epoch || engine.injectedBugs.ignoresEpochs else {
+            reached("a former owner of a Swift run proposes a command")
             throw .staleEpoch(current: function.epoch)
         }
         return (run, function)

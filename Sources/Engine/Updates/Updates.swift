@@ -95,6 +95,7 @@ package struct UpdatePart: RunPart {
     /// Puts the waiting updates into the history, as a reset does. Precondition: no worker has the workflow task.
     func recordAdmitted(_ change: inout Change) {
         for (index, update) in all.enumerated() where update.phase == .admitted && update.admittedEventID == 0 {
+            reached("a hold puts a waiting update into the history")
             let (eventID, request) = (run.history.nextEventID, update.request?.encoded() ?? [])
             run.state.updates[index].admittedEventID = eventID
             run.state.updates[index].isSuspect = false
@@ -129,6 +130,7 @@ package struct UpdatePart: RunPart {
             guard let index = updateIndex(of: updateID, change.rules) else { continue }
             run.state.updates[index].isSuspect = true
             guard updateIDs.count == 1 else { continue }
+            reached("an update is aborted because its workflow task breaks")
             run.state.updates.remove(at: index)
             change.effects.append(.updateAborted(run.id.index, updateID: updateID))
         }
@@ -283,6 +285,7 @@ package struct UpdatePart: RunPart {
         guard let request = try? Temporal.Request(decoding: bytes), let updateID = request.meta?.updateID,
             !knows(updateID, change.rules)
         else { return }
+        reached("a reset admits an update again")
         let eventID = run.append(.workflowExecutionUpdateAdmitted(request: bytes, origin: .reapply), change)
         run.state.updates.append(WorkflowUpdate(request, admittedEventID: eventID))
     }
@@ -334,7 +337,11 @@ extension UpdatePart {
             return .completed(end.outcome)
         }
         if run.isRunning { return update.acceptedEventID > 0 ? .accepted : .admitted }
-        guard update.acceptedEventID > 0 else { return .unseen }
+        guard update.acceptedEventID > 0 else {
+            reached("a caller finds that a run has ended without seeing its update")
+            return .unseen
+        }
+        reached("a caller finds that a run has abandoned its accepted update")
         return .completed(Temporal.Outcome(value: .failure(Temporal.Failure.ofAbandonedUpdate.encoded())).encoded())
     }
 

@@ -148,7 +148,10 @@ package struct WorkflowTaskPart: RunPart {
     ) throws(ExecutionRejection) -> ExecutionResult {
         guard phase == .queued, pending?.scheduledEventID == start.scheduledEventID, pending?.attempt == start.attempt,
             WorkerVersion(start.version) == run.version.ofNextTask
-        else { throw .notFound("the workflow task is gone") }
+        else {
+            reached("a hand-out meets a workflow task that is gone")
+            throw .notFound("the workflow task is gone")
+        }
         // A worker without the run in its cache gets the whole history, and the sticky queue is dropped.
         if !start.isFromStickyQueue { run.state.sticky = nil }
         return .task(handOut(identity: start.identity, requestID: start.requestID, change))
@@ -208,11 +211,15 @@ package struct WorkflowTaskPart: RunPart {
         (task.startedIndex, task.deliveredUpdateIDs) = (0, [])
         run.state.workflowTask = task
         if !run.state.bufferedEvents.isEmpty {
+            reached("a returned workflow task meets buffered events")
             _ = dropIfTransient()
             _ = run.flushBufferedEvents(change)
             schedule(&change, originalMilliseconds: task.originalScheduledMilliseconds)
         }
-        if run.isPaused { withhold(&change) }
+        if run.isPaused {
+            reached("a returned workflow task meets a paused run")
+            withhold(&change)
+        }
         if run.state.workflowTask != nil { change.effects.append(.workflowTaskQueued(run.id.index)) }
         return .done
     }
@@ -334,6 +341,7 @@ package struct WorkflowTaskPart: RunPart {
     /// The workflow task that is out under this token.
     func startedTask(_ token: TaskToken) throws(ExecutionRejection) -> PendingWorkflowTask {
         guard let task = run.state.workflowTask, task.isStarted, token.isSame(as: run.token(of: task)) else {
+            reached("a token names no workflow task that is out")
             throw .notFound("Workflow task not found.")
         }
         return task

@@ -96,6 +96,7 @@ package struct ExportCalls: FeatureCalls {
             guard run.localParent > 0 else { return proceed() }
             workflows.runs.lookUp(.index(run.localParent), in: namespace, for: call) { parent in
                 guard let parent, parent.isRunning, !parent.isHeld else { return proceed() }
+                reached("a hold meets a child whose parent is not held")
                 call.fail(.failedPrecondition, "its parent '\(parent.request.workflowID)' is not held yet")
             }
         }

@@ -86,6 +86,7 @@ final class RunProposals: WrappingCall {
 
     private func record(_ result: Result<ExecutionResult, CommandError>, of command: ExecutionCommand, at index: Int) {
         if case .success(.refused(let rejection)) = result, let problem = rejection.problem(ofRunIn: command) {
+            reached("an import's command is refused for one run")
             (changes[index].result, changes[index].commands) = (ImportResult(refusing: problem), [])
         } else if case .imported(let arrival)? = succeeded(result) {
             changes[index].result.outcome =

@@ -19,6 +19,7 @@ struct MessageCalls {
                 .invalidArgument, "a call has 1 to \(MessageLine.carriedMessageCountMax) readable messages")
         }
         guard let name = workflows.engine.namespaces[number: request.namespaceNumber]?.name else {
+            reached("messages arrive at a group that has lost their namespace")
             return call.failAsMoved()
         }
         var response = DeliverMessagesResponse(answers: messages.map { _ in [] })
@@ -52,6 +53,7 @@ struct MessageCalls {
         if let known = engine.answers[command.remote.key, in: command.namespace],
             !workflows.node.configuration.injectedBugs.contains(.forgetsAnswers)
         {
+            reached("a message from another shard arrives twice")
             return completion(known)
         }
         func propose() {

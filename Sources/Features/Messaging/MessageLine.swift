@@ -161,6 +161,7 @@ final class MessageLine {
             switch result {
             case .success(let response): propose(response.answers[...], for: senders, workflows)
             case .failure(let status):
+                reached("messages to another shard get no answer")
                 workflows.node.log(
                     .info, "messages to another group have no answer, and are sent again",
                     ["namespace": "\(namespace.name)", "range": "\(range)", "reason": "\(status.message)"])
@@ -181,6 +182,7 @@ final class MessageLine {
             counts.answered += UInt64(answers.count)
             counts.unanswered += UInt64(count - answers.count)
             guard !answers.isEmpty else {
+                reached("another shard puts off all messages of a sender")
                 finish(run, hasAdvanced: false)
                 continue
             }

@@ -147,6 +147,7 @@ final class GroupCarrier {
         }
         guard !isOver else { return }
         attempt.onWithdrawal = {
+            reached("a Nexus attempt is withdrawn on its way to another group")
             isOver = true
             cancel()
             release()
@@ -217,6 +218,7 @@ extension GroupCarrier {
 
     private static func loss(_ status: GRPCStatus, in namespace: String, _ node: NodeContext) -> Reply {
         guard status.code != .cancelled else { return .lost }
+        reached("a Nexus call to another group gets no answer")
         node.log(
             .info, "a Nexus call to another group has no answer, and is sent again",
             ["namespace": "\(namespace)", "reason": "\(status.message)"])

@@ -108,7 +108,10 @@ final class NexusDispatcher: EffectJob {
         for open in opens.keys.ordered().flatMap({ opens[$0] ?? [] }) {
             guard let attempt = open.attempt else { continue }
             let isOwned = engine.namespaces[number: open.lane.key.namespace] != nil
-            if !attempt.isTaken || !isOwned && attempt.onWithdrawal != nil { close(open) }
+            if !attempt.isTaken || !isOwned && attempt.onWithdrawal != nil {
+                reached("a split withdraws an open Nexus attempt")
+                close(open)
+            }
         }
         queues.leaveMovedNamespaces()
         search()
@@ -306,6 +309,7 @@ final class NexusDispatcher: EffectJob {
 
     private func finish(_ open: Open, _ outcome: NexusOutcome, _ completion: @escaping NexusAttempt.Completion) {
         guard isCurrent(open), let due = open.due, group.node.phase != .stopped else {
+            reached("a Nexus outcome arrives for an attempt that is closed")
             return completion(.notConfirmed("another node leads, and repeats the task"))
         }
         let end = ExecutionCommand.EndNexusAttempt(
@@ -313,6 +317,7 @@ final class NexusDispatcher: EffectJob {
             isCancellation: due.isCancellation, outcome: outcome, callbackNumber: open.position.callbackNumber)
         tasks.propose(.endNexusAttempt(end)) { [self] result in
             guard case .success(let applied) = result, applied != .refused(.moved) else {
+                reached("the proposal of a Nexus outcome fails")
                 // The handler is not asked again as long as this node can log its answer, also after an aborted split.
                 _ = group.node.clock.schedule(after: .milliseconds(200)) { [weak self] in
                     self?.finish(open, outcome, completion)

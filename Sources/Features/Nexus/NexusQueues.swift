@@ -110,6 +110,7 @@ final class NexusQueues: FeatureQueues {
             return attempt.finish(Self.moved)
         }
         guard !poller.call.isCancelled else {
+            reached("a Nexus task meets a poll that has died")
             attempt.putBack()
             let queue = destination(poller.key)
             queue.attempts.prepend(attempt)

@@ -24,6 +24,7 @@ struct ForeignChildren {
         workflows.router?.callGroup(target, request, timeout: timeout) { result in
             guard !call.isCancelled else { return }
             guard let runs = try? result.get().lastRuns, runs[first.runID] != nil else {
+                reached("a reset gets no answer from the shard of a child")
                 return call.fail(
                     .unavailable, "the group of child workflow '\(first.workflowID)' does not answer: try again later")
             }

@@ -42,6 +42,7 @@ final class ResetProposal {
             guard workflows.engine.rules.readsStore else { return collect(base, isBase: true) }
             findChildren(of: base) { [self] in
                 guard base.continuedRunID != nil else { return completion(reset) }
+                reached("a reset's base has continued as new")
                 reset.request.workflowExecution = base.execution
                 collect(after: base)
             }
@@ -75,9 +76,11 @@ final class ResetProposal {
     private func take(_ lastIDs: [String], of children: [Temporal.WorkflowExecution]) -> Bool {
         for (child, lastID) in zip(children, lastIDs) where lastID != child.runID {
             guard !lastID.isEmpty else {
+                reached("a reset meets a child whose last run is gone")
                 ExecutionRejection.resultUnknown(ofChild: child.workflowID).fail(call)
                 return false
             }
+            reached("a reset meets a child that has a later run")
             reset.lastChildRuns[child.runID] = lastID
         }
         return true
@@ -95,6 +98,7 @@ final class ResetProposal {
         guard workflows.engine.rules.resetsSkipDeletedRuns else { return collect(.init(workflowID: id, runID: next)) }
         workflows.runs.lookUp(.workflow(id: id, runID: next), in: namespace, for: call) { [self] run in
             if let run { return collect(run, isBase: false) }
+            reached("a reset skips a deleted run of its chain")
             let (chains, state) = (chains(beside: former), former.state)
             workflows.runs.scan(for: call, of: former.namespace?.number) { database throws(StorageError) in
                 try chains.runID(after: state, in: database)

@@ -86,7 +86,10 @@ extension ScheduleProgress {
     /// Each run of a chain reports for itself, so a report can overtake that of an earlier run. False: this one was overtaken.
     fileprivate mutating func hear(_ report: ScheduleReport) -> Bool {
         var heard = remoteRuns.heard
-        if heard.contains(where: { $0.firstRunID == report.firstRunID && $0.run > report.run }) { return false }
+        if heard.contains(where: { $0.firstRunID == report.firstRunID && $0.run > report.run }) {
+            reached("a report to a schedule is overtaken by that of a later run")
+            return false
+        }
         heard.removeAll { $0.firstRunID == report.firstRunID }
         heard.append(HeardChain(firstRunID: report.firstRunID, run: report.run))
         remoteRuns.heard = heard.filter { $0.firstRunID == running?.firstRunID || hasStartedRecently($0.firstRunID) }
@@ -123,6 +126,7 @@ extension Schedules: MessageSource {
         else { return }
         // The report has overtaken the answer to the start.
         if let order = schedule.progress.order, order.action != nil, order.content.firstRunID == report.firstRunID {
+            reached("a scheduled run's report overtakes the answer to its start")
             schedule.progress.conclude(with: OrderAnswer(), at: milliseconds, rules)
         }
         guard schedule.progress.hear(report) else { return }

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 
@@ -86,6 +87,7 @@ extension ScheduleProgress {
         buffer = []
         for var action in waiting {
             if action.overlap != policy, !action.isManual || action.followsPolicy {
+                reached("a schedule's update changes the policy of a waiting action")
                 action.overlap = policy
                 admit(action, capacity: .max)
             } else {
@@ -105,6 +107,7 @@ extension ExecutionMachine {
                 || $0.progress.buffer.contains(where: \.isManual)
         }
         for var schedule in acting {
+            reached("a restore pauses a schedule")
             var progress = schedule.progress
             let notes = ScheduleTrouble.restoreNotes + (progress.state.notes.isEmpty ? "" : "; " + progress.state.notes)
             // The pause begins with the backup, because the old cluster may have acted on later times.

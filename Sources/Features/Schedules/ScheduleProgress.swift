@@ -107,6 +107,7 @@ extension ScheduleProgress {
         switch times.next(after: cursor) {
         case .at(let time):
             if let pause = pauses.first(where: { $0.afterSeconds < time && time <= $0.throughSeconds }) {
+                reached("a schedule that is behind skips a past pause")
                 return seek(after: pause.throughSeconds, &times)
             }
             (cursorSeconds, nextSeconds, nextMilliseconds) = (cursor, time, times.dueMilliseconds(of: time))
@@ -136,6 +137,7 @@ extension ScheduleProgress {
             if nextSeconds > 0 {
                 count += 1
                 if now - nextMilliseconds > policies.catchupWindow.milliseconds {
+                    reached("a schedule misses a time after its catch-up window")
                     missedCount += 1
                 } else {
                     if times.rules.accountsForTimes { countAsBlocked(at: now) }
@@ -246,7 +248,10 @@ extension ScheduleProgress {
     mutating func remember(_ requestID: String) -> Bool {
         var hash = StableHash()
         hash.add(requestID)
-        guard requestID.isEmpty || !requestHashes.contains(hash.mixed) else { return false }
+        guard requestID.isEmpty || !requestHashes.contains(hash.mixed) else {
+            reached("a request to a schedule is repeated")
+            return false
+        }
         if requestHashes.count >= Self.requestCountMax { requestHashes.remove(at: 1) }
         requestHashes.append(hash.mixed)
         return true

@@ -241,6 +241,7 @@ final class Lobby {
 
     /// Takes the poll from its overdue visit. The shard gets no further poll until it sends a new notice.
     private func release(_ poll: Poll, from shard: Shard) {
+        reached("a poll's visit to a shard is overdue")
         shard.overdueCount += 1
         poll.visit?.detach { [self] _, outcome in
             // This node's own dispatcher may be in the middle of its queue.
@@ -252,6 +253,7 @@ final class Lobby {
     private func didVisitLate(_ shard: Shard, _ outcome: VisitCall.Outcome) {
         shard.overdueCount -= 1
         if case .answer(let task) = outcome, !task.isEmpty {
+            reached("a shard's task arrives after its poll has left")
             guard !isClosed else { return lobbies.requeue(task, in: key.namespace) }
             lateTasks.append((task, now + .milliseconds(Self.lateTaskMillisecondsMax)))
         } else {

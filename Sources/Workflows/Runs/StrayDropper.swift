@@ -47,6 +47,7 @@ final class StrayDropper: EffectJob {
         guard drop.isLast || drop.runCount > 0 else { return resume(at: next) }
         group.propose(.dropStrays(drop), in: next.name) { [self] result in
             guard case .success(.done) = result else {
+                reached("the proposal to drop strays fails")
                 isBusy = false
                 return
             }

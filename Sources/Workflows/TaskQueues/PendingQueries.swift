@@ -106,8 +106,10 @@ final class PendingQueries {
         guard let query = queries[number], !query.isOut else { return }
         let run = run(of: query)
         if run.isHeld {
+            reached("a waiting query meets a held run")
             remove(number)?.call.failAsUnavailableEverywhere(run.hold.refusal)
         } else if run.isPaused {
+            reached("a waiting query meets a paused run")
             remove(number)?.call.respond(run.queryRejection(.paused))
         } else if let reason = obstacle(to: query, run) {
             if let call = remove(number)?.call { ExecutionRejection.notReady(reason).fail(call) }
@@ -143,6 +145,7 @@ final class PendingQueries {
         query.retry?.cancel()
         query.retry = node.clock.schedule(after: span) { [weak self] in
             guard let self, let query = queries[number] else { return }
+            reached("a query without an answer is sent again")
             let wasOut = query.isOut
             (query.isOut, query.isAnnounced) = (false, false)
             dispatch(number, mayStick: !wasOut)

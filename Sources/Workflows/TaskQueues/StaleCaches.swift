@@ -34,6 +34,7 @@ final class StaleCaches {
         let key = Key(namespace: run.state.namespace, token: token)
         if evicted.newer.contains(key) || evicted.older.contains(key) || isNewerThanThisNode(poller) { return false }
         if poller.isSticky, run.workflowTask.isSticky(to: poller.key.name, after: rewoundIndex) { return false }
+        reached("a worker with a stale cache gets an eviction task")
         waiting[key, default: []].append(resume)
         _ = dispatcher.node.clock.schedule(after: .milliseconds(Self.answerMillisecondsMax)) { [weak self] in
             self?.resume(key)

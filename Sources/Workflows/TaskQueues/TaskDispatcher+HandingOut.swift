@@ -22,6 +22,7 @@ extension TaskDispatcher {
             return false
         }
         guard task.sharesLane(with: entry.stored), destination(of: task).version == poller.version else {
+            reached("a waiting task has changed its lane or its version")
             enqueueAgain(entry, mayStick: !poller.isSticky)
             return false
         }
@@ -51,6 +52,7 @@ extension TaskDispatcher {
     private func hasMissed(_ requestID: String, _ poller: Poller, _ error: CommandError?) -> Bool {
         guard offered.removeValue(forKey: requestID) != nil else { return false }
         guard let error else { return true }
+        reached("the proposal of a hand-out fails")
         if poller.call.callID.isEmpty { abandonOffer(requestID) }
         poller.end().fail(error)
         return true
@@ -194,14 +196,18 @@ extension TaskDispatcher {
     func handOut(_ token: TaskToken, _ requestID: String) {
         switch offered.removeValue(forKey: requestID) {
         case .waiting(let poller)? where poller.call.isCancelled:
+            reached("a task is handed to a poll that has died")
             if !injectedBugs.contains(.keepsTasksOfDeadPolls) { returns.requeue(token) }
         case .waiting(let poller)? where recentTasks.isOutdated(PollCopy(poller.call)):
+            reached("a task is handed to an outdated copy of a poll")
             returns.requeue(token)
             poller.end().sendToLeader()
         // The same entry, or one that was applied with it, may have ended the task.
         case .waiting(let poller)?:
             if !give(token, to: poller), !injectedBugs.contains(.forgetsPolls) { pollAgain(poller) }
-        case .released?: returns.requeue(token)
+        case .released?:
+            reached("a task is handed to an offer that was given up")
+            returns.requeue(token)
         case nil: claim(token, requestID)
         }
     }
@@ -213,6 +219,7 @@ extension TaskDispatcher {
         for queue in queues.values {
             let waiting = queue.pollers.first { $0.call.callID == poll.id && $0.call.copy >= poll.copy }
             guard let poller = waiting else { continue }
+            reached("a poll reaches the new leader before its task does")
             return reclaim(token, for: poller) { [weak weakTarget] in weakTarget?.object.pollAgain(poller) }
         }
         recentTasks.add(token, of: poll, now: now)
@@ -261,7 +268,10 @@ extension TaskDispatcher {
         if isLeading, !poller.call.callID.isEmpty {
             // One answer has one task: the worker has not heard of the other, which a former leader handed out.
             let poll = PollCopy(poller.call)
-            if let other = recentTasks.take(poll), other != token { returns.requeue(other) }
+            if let other = recentTasks.take(poll), other != token {
+                reached("a poll gets a second task from a new leader")
+                returns.requeue(other)
+            }
             recentTasks.add(token, of: poll, now: now)
         }
         if poller.isVisit, let queue { notices.didServe(poller, in: queue) }

@@ -76,6 +76,7 @@ extension TemporalService {
             let run = engine.run(token.run)
             // They are handed out already: a worker that has gone gives them back.
             if call.isCancelled {
+                reached("a worker is gone when its completion is applied")
                 if let next { dispatcher.returns.requeue(workflowTask: next) }
                 for token in activities { dispatcher.returns.requeue(activity: token) }
             }
@@ -109,7 +110,10 @@ extension TemporalService {
         guard token.run == 0, token.scheduledEventID == Int64(bitPattern: node.id.rawValue),
             dispatcher.queries.isAsked(token.startedIndex.rawValue, in: namespaceNumber),
             dispatcher.queries.answer(token.startedIndex.rawValue, result)
-        else { return call.fail(.notFound, "nobody waits for the answer any more") }
+        else {
+            reached("the answer to a query comes too late")
+            return call.fail(.notFound, "nobody waits for the answer any more")
+        }
         call.respond(Temporal.RespondQueryTaskCompletedResponse())
     }
 
@@ -213,6 +217,7 @@ extension TemporalService {
         }
         dispatcher.propose(command(target), in: namespace, by: principal) { first in
             guard case .success(.refused(.notFound)) = first else { return completion(first) }
+            reached("a report by id is passed on to the newest run")
             let newest = ActivityTarget(
                 workflowID: target.workflowID, activityID: target.activityID, originRunID: target.runID)
             dispatcher.propose(command(newest), in: namespace, by: principal) { second in

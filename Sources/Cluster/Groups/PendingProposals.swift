@@ -129,6 +129,7 @@ struct PendingProposals {
     mutating func proposeAgain(proposedBefore before: Nanoseconds, countMax: Int) {
         for index in arrivals.indices.prefix(countMax) where arrivals[index].completion != nil {
             guard arrivals[index].proposedAt != 0, arrivals[index].proposedAt < before else { continue }
+            reached("a proposal without an answer is proposed again")
             arrivals[index].proposedAt = 0
             toPropose.append(arrivals[index].sequence)
         }
@@ -150,6 +151,7 @@ struct PendingProposals {
     mutating func expire(now: Nanoseconds) -> [Completion] {
         var expired: [Completion] = []
         while let first = arrivals.first, first.expires <= now, let completion = complete(first.sequence) {
+            reached("a proposal expires")
             expired.append(completion)
         }
         return expired

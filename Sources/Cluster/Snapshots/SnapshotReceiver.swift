@@ -139,6 +139,7 @@ final class SnapshotReceiver {
         }
         if let known = fetches[group.id] {
             if known.reference == reference, known.metadata == snapshot.metadata { return }
+            reached("a second snapshot is offered during a fetch")
             postponed[group.id] = message
             // What its own leader has replaced is there until nobody reads it any more.
             let isElsewhere =
@@ -246,6 +247,7 @@ final class SnapshotReceiver {
                 if fetch.isRequested { return node.requestTurn() }
                 var message = fetch.message
                 if message.term < group.core.term, group.core.leader != .none, group.core.leader != node.id {
+                    reached("a snapshot arrives after the term of its sender")
                     (message.term, message.from) = (group.core.term, group.core.leader)
                 }
                 mailbox.enqueue(message, group: group.id)

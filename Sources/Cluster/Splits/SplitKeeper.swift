@@ -52,6 +52,7 @@ final class SplitKeeper {
         } else if let frozen, now >= frozen.since + .milliseconds(Self.frozenMillisecondsMax),
             !bugs.contains(.neverAbortsSplits)
         {
+            reached("a split stays frozen for too long")
             abort(
                 plan, "its nodes did not form a group within \(Self.frozenMillisecondsMax / 1_000) s: check their logs")
         }
@@ -63,7 +64,10 @@ final class SplitKeeper {
         guard isInCharge else { return }
         let last = group.machine.split?.plan ?? 0
         let missed = state.groups.first { $0.sourceGroupID == group.id && $0.groupID > last && $0.phase != .planned }
-        if let missed { end(missed, isCommitted: missed.exists) }
+        if let missed {
+            reached("a leader ends a split that has never frozen its group")
+            end(missed, isCommitted: missed.exists)
+        }
     }
 
     /// The steps before and after the pause.

@@ -62,7 +62,11 @@ package final class AnswerGate {
         }
         guard !lease.isStopped, clock.now < answer.deadline, held.count < Self.heldAnswerCountMax,
             heldByteCount + answer.byteCount <= Self.heldAnswerByteCountMax
-        else { return answer.send(CommandError.outcomeUnknown(lease.problem ?? "the node has no lease").status) }
+        else {
+            reached("an answer is refused for lack of a lease")
+            return answer.send(CommandError.outcomeUnknown(lease.problem ?? "the node has no lease").status)
+        }
+        reached("an answer waits for the node's lease")
         held.append(answer)
         heldByteCount += answer.byteCount
     }

@@ -152,6 +152,7 @@ final class RoutedCall {
     /// Returns a task to its group, because its worker has gone.
     private func abandon(_ answer: ForwardedAnswer, at replica: Replicas.Replica) {
         guard request.method.loadKind == .poll, !answer.response.isEmpty, !groups.isClosed else { return }
+        reached("a forwarded poll's task returns because its worker is gone")
         let message = ForwardedCall(
             method: request.method.path, request: answer.response,
             routing: CallRouting(groupID: replica.group, clusterID: directory.clusterID, isAbandonedAnswer: true))
@@ -173,6 +174,7 @@ final class RoutedCall {
             !wasSent || status.code == .unimplemented || request.method.isSafeToRepeat
                 || routing.shardNeed == .steadyRange
         else {
+            reached("a forwarded call is lost and cannot be repeated")
             return call.fail(CommandError.outcomeUnknown(reason))
         }
         take(ForwardedAnswer(message: reason, detour: .otherNode), keptSince: wasSent ? start : nil)
@@ -215,6 +217,7 @@ final class RoutedCall {
         attemptCount += 1
         // The caller is to get the reason before its deadline.
         guard clock.now + 2 * pause < min(searchStart + groups.patience, call.deadline ?? .max) else {
+            reached("a call finds no group before its deadline")
             return call.fail(failure, details: nil)
         }
         let group = routing.groupID

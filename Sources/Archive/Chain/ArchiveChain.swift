@@ -179,6 +179,7 @@ package final class ArchiveChain {
                 if found != nil || name == nil && floor == 1 { return found }
                 throw .missing(object: codec.describe(names.log(name ?? floor)))
             }
+            reached("the archive's floor rises during a search for its end")
             floor = raised
         }
     }

@@ -128,10 +128,12 @@ final class LogWriter {
     private func append(_ object: LogObject) async throws(ArchiveError) {
         if object.header.kind == .gap, end != nil, chain.bugs.contains(.skipsNames) { return didReach(object.header) }
         guard case .link(let link) = try await chain.append(object) else {
+            reached("an upload finds its name in the archive pruned")
             endTerm = nil
             return
         }
         if link.kind == .gap, link.first > 1, link.image == object.header.image {
+            reached("the archive continues after a gap")
             (gapCount, gapAt) = (gapCount + 1, node.clock.now)
             node.log(.warning, "the archive continues after a gap", ["first": "\(link.first)", "last": "\(link.last)"])
         }
@@ -198,7 +200,8 @@ final class LogWriter {
         // The log of a restored or recovered group begins later, and its source may have another entry at that index.
         let splitIndex = split.flatMap { source.firstIndex <= $0.index + 1 ? $0.index : nil }
         switch try await ChainOpening.of(group.id, parent: chain.chain(ofGroup: parent), splitIndex: splitIndex) {
-        case .awaitsParent: break
+        case .awaitsParent:
+            reached("a new group's archive waits for that of its parent")
         case .sealed(let seal): end = seal
         case .continuing(let gap): return LogObject(describingCluster(gap))
         case .needsImage: return mayWrite ? gap() : nil
@@ -222,6 +225,7 @@ final class LogWriter {
         lackingSince = since
         // The answers to heartbeats say which entries the others have.
         if end != nil, group.members.count > 1, node.clock.now < since + Self.gapPatience {
+            reached("a leader lacks entries that the archive needs")
             source.transferLeadership(toHolderOf: header.first)
             return nil
         }

@@ -36,6 +36,7 @@ extension RunExecution {
             retry(after: runtime.proposalBackoff(failures: failures)) { execution in
                 // A copy whose fate was unknown may have been applied in the meantime.
                 if let position = command.recordedPosition, execution.isRecorded(position) {
+                    reached("a Swift command with an unknown fate turns out to be applied")
                     return execution.recordEvent(at: position)
                 }
                 execution.propose(command, failures: failures + 1, settle)
@@ -66,6 +67,7 @@ extension RunExecution {
     private func judge(_ refusal: CommandRejection) -> Verdict {
         switch refusal {
         case .staleEpoch, .runEnded, .unknownRun, .runStalled:
+            reached("a refusal tells a node that it has lost its Swift run")
             runtime.lost(self)
             return .settled
         case .superseded, .quotaReached, .unavailable, .moved, .limitExceeded(.stateByteCount, _, _),

@@ -1,7 +1,7 @@
-"""Compares the two pages of limits with what the sources say. With --write, it writes them.
+"""Compares the page of limits with what the sources say. With --write, it writes the page. With --list, it prints all limits by name.
 
-Each page has a template, in which `{NAME}` stands for the default of a limit, such as `{wire.messageByteCountMax}`,
-and `{SETTABLE}`, `{CONSTANTS}` and `{REQUESTS}` for the tables of all limits.
+In the template, `{NAME}` stands for the default of a limit, such as `{wire.messageByteCountMax}`, and `{REQUESTS}` for the table of the
+fields of Temporal's requests.
 """
 
 import argparse
@@ -9,13 +9,13 @@ import re
 import sys
 import tomllib
 from collections.abc import Iterable, Iterator
-from functools import partial
 from itertools import groupby
 from pathlib import Path
 
 from swift_limits import Limit, named, quantity, read_flags, read_limits
 
-TEMPLATES = {"docs/reference/limits.md": "scripts/checks/limits.md.in", "docs/internals/constants.md": "scripts/checks/constants.md.in"}
+PAGE = "docs/reference/limits.md"
+TEMPLATE = "scripts/checks/limits.md.in"
 REQUESTS = "proto/temporal/requests.toml"
 
 
@@ -47,48 +47,50 @@ def request_rows(text: str) -> Iterator[list[str]]:
         yield [f"`{field}`", quantity(count, "elements")]
 
 
-def pages(root: Path) -> dict[str, str]:
+def listing(root: Path) -> str:
     limits, flags = read_limits(root), read_flags(root)
     groups = groupby((limit for limit in limits if limit.is_settable), key=lambda limit: limit.owner)
-    tables = {
-        "SETTABLE": "\n\n".join(f"### {name}\n\n{limits_table(group, flags)}" for name, group in groups),
-        "CONSTANTS": limits_table((limit for limit in limits if not limit.is_settable), flags),
-        "REQUESTS": table(["field", "at most"], request_rows((root / REQUESTS).read_text())),
-    }
+    tables = [f"## Limits.{name}\n\n{limits_table(group, flags)}" for name, group in groups]
+    constants = limits_table((limit for limit in limits if not limit.is_settable), flags)
+    return "\n\n".join([*tables, f"## Constants\n\n{constants}"])
 
-    def filled(template: str, match: re.Match[str]) -> str:
-        if match[1] in tables:
-            return tables[match[1]]
+
+def page(root: Path) -> str:
+    limits = read_limits(root)
+
+    def filled(match: re.Match[str]) -> str:
+        if match[1] == "REQUESTS":
+            return table(["field", "at most"], request_rows((root / REQUESTS).read_text()))
         found = named(match[1], limits)
         if len({limit.default for limit in found}) == 1:
             return found[0].default
         line = match.string.count("\n", 0, match.start()) + 1
         problem = "is one of " + ", ".join(limit.full_name for limit in found) if found else "is no limit"
-        raise TemplateError(f"{template}:{line}: {match[0]} {problem}: write the name that the limit has in the sources")
+        raise TemplateError(f"{TEMPLATE}:{line}: {match[0]} {problem}: write the name that the limit has in the sources")
 
-    return {
-        page: re.sub(r"\{([\w.]+)\}", partial(filled, template), (root / template).read_text())
-        for page, template in TEMPLATES.items()
-    }
+    return re.sub(r"\{([\w.]+)\}", filled, (root / TEMPLATE).read_text())
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0] if __doc__ else None)
-    parser.add_argument("--write", action="store_true", help="write the pages")
+    parser.add_argument("--write", action="store_true", help="write the page")
+    parser.add_argument("--list", action="store_true", help="print each limit with its default and its doc comment")
     parser.add_argument("root", nargs="?", type=Path, default=Path(), help="the repository (default: this folder)")
     arguments = parser.parse_args()
+    if arguments.list:
+        print(listing(arguments.root))
+        return 0
     try:
-        wanted = pages(arguments.root)
+        wanted = page(arguments.root)
     except TemplateError as error:
         print(error, file=sys.stderr)
         return 1
-    for page, text in wanted.items():
-        path = arguments.root / page
-        if arguments.write:
-            path.write_text(text)
-        elif not path.exists() or path.read_text() != text:
-            print(f"{page} differs from the sources and {TEMPLATES[page]}: run scripts/check-docs.sh --write", file=sys.stderr)
-            return 1
+    path = arguments.root / PAGE
+    if arguments.write:
+        path.write_text(wanted)
+    elif not path.exists() or path.read_text() != wanted:
+        print(f"{PAGE} differs from the sources and {TEMPLATE}: run scripts/check-docs.sh --write", file=sys.stderr)
+        return 1
     return 0
 
 

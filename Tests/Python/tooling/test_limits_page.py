@@ -8,11 +8,10 @@ import pytest
 
 from support.reference_data import REPOSITORY
 
+SCRIPT = REPOSITORY / "scripts/checks/limits_page.py"
 PAGE = "docs/reference/limits.md"
 FILES = {
-    "scripts/checks/constants.md.in": "{longPoll}\n",
-    "docs/internals/constants.md": "20 s\n",
-    "scripts/checks/limits.md.in": "A run has {eventCountMax} events, a file {log.fileByteCount}.\n{SETTABLE}\n{CONSTANTS}\n{REQUESTS}\n",
+    "scripts/checks/limits.md.in": "A run has {eventCountMax} events, a file {log.fileByteCount}.\n{REQUESTS}\n",
     "proto/temporal/requests.toml": (
         '[byte_count_max]\ntext = 1_000\n[byte_count_max.fields]\n"*.header" = 2_097_152\n"*.query" = "none"\n'
         '[count_max]\n"*.links" = 10\n'
@@ -53,20 +52,6 @@ extension Run {
 }
 EXPECTED = """\
 A run has 51,200 events, a file 64 MiB.
-### log
-
-| name | default | meaning |
-|---|---|---|
-| `log.fileByteCount` | 64 MiB | One file of the log. |
-| `log.retryMilliseconds` | 1,500 ms | Commands set it by `--retry-time`. |
-| `log.copyBytesPerSecondMax` | 1 GiB a second |  |
-| name | default | meaning |
-|---|---|---|
-| `Run.eventCountMax` | 51,200 | Events of a run. |
-| `Run.longPoll` | 20 s |  |
-| `Run.nameCountMax` | `names.count` |  |
-| `Run.pageByteCountMax` | 4,032 KiB |  |
-| `Run.partByteCountMax` | 135,104 KiB |  |
 | field | at most |
 |---|---|
 | `*.header` | 2 MiB |
@@ -74,11 +59,29 @@ A run has 51,200 events, a file 64 MiB.
 | any other text | 1,000 bytes |
 | `*.links` | 10 elements |
 """
+LISTED = """\
+## Limits.log
+
+| name | default | meaning |
+|---|---|---|
+| `log.fileByteCount` | 64 MiB | One file of the log. |
+| `log.retryMilliseconds` | 1,500 ms | Commands set it by `--retry-time`. |
+| `log.copyBytesPerSecondMax` | 1 GiB a second |  |
+
+## Constants
+
+| name | default | meaning |
+|---|---|---|
+| `Run.eventCountMax` | 51,200 | Events of a run. |
+| `Run.longPoll` | 20 s |  |
+| `Run.nameCountMax` | `names.count` |  |
+| `Run.pageByteCountMax` | 4,032 KiB |  |
+| `Run.partByteCountMax` | 135,104 KiB |  |
+"""
 
 
 def generate(root: pathlib.Path, *flags: str) -> tuple[int, str]:
-    script = REPOSITORY / "scripts/checks/limits_page.py"
-    done = subprocess.run([sys.executable, "-B", script, root, *flags], capture_output=True, text=True, check=False)
+    done = subprocess.run([sys.executable, "-B", SCRIPT, root, *flags], capture_output=True, text=True, check=False)
     return done.returncode, done.stderr
 
 
@@ -95,25 +98,33 @@ def edit(path: pathlib.Path, before: str, after: str) -> None:
     path.write_text(path.read_text().replace(before, after))
 
 
-def test_the_page_has_each_limit_with_its_default_and_nothing_else(root: pathlib.Path) -> None:
+def test_the_page_has_the_default_of_each_limit_that_its_template_names(root: pathlib.Path) -> None:
     (root / PAGE).unlink()
     assert generate(root, "--write") == (0, "")
     assert (root / PAGE).read_text() == EXPECTED
 
 
-def test_moving_a_file_does_not_change_the_page(root: pathlib.Path) -> None:
+def listed(root: pathlib.Path) -> str:
+    return subprocess.run([sys.executable, "-B", SCRIPT, root, "--list"], capture_output=True, text=True, check=True).stdout
+
+
+def test_the_list_has_each_limit_with_its_default_and_nothing_else(root: pathlib.Path) -> None:
+    assert listed(root) == LISTED
+
+
+def test_moving_a_file_changes_neither_the_page_nor_the_list(root: pathlib.Path) -> None:
     (root / "Sources/Engine").rename(root / "Sources/Another")
+    assert listed(root) == LISTED
     assert generate(root) == (0, "")
 
 
 @pytest.mark.parametrize(
     ("name", "before", "after"),
     [
-        ("Sources/Base/Limits.swift", "1_500", "2_000"),
-        ("Sources/Engine/Run.swift", "headerByteCount", "headerByteCountMax"),
+        ("Sources/Base/Limits.swift", "64 << 20", "32 << 20"),
+        ("Sources/Engine/Run.swift", "51_200", "51_201"),
         ("proto/temporal/requests.toml", "= 10", "= 11"),
-        (PAGE, "20 s", "21 s"),
-        ("docs/internals/constants.md", "20 s", "21 s"),
+        (PAGE, "64 MiB", "65 MiB"),
     ],
 )
 def test_a_difference_fails_and_names_the_command_that_fixes_it(root: pathlib.Path, name: str, before: str, after: str) -> None:

@@ -6,6 +6,11 @@ import RaftoralStorage
 import RaftoralWorkflows
 
 // The tables of release 0.1.0. They have its runs until the log has converted them.
+//
+// - `runs`: a run of a Swift workflow in the format of version 0.1.0. `run` is the index of the entry that started it.
+// - `records`: a checkpoint of such a run.
+// - `traces`: the trace context of such a run: `traceparent`, a space, `tracestate`.
+// - `answers`: the answer to a request about a variable, in the order of `sequence`. Used until the group has settings.
 extension LegacyState {
     package static var tables: Tables {
         var tables = Tables(

@@ -3,8 +3,8 @@ import RaftoralEngine
 import RaftoralMessages
 import RaftoralModel
 
-// The state in a snapshot file of release 0.1.0: docs/internals/disk-format.md, "Data of a snapshot". All by `ByteWriter`: version,
-// group, revision, runs by their index, variables by their key, answers in order of arrival, proposals by their node.
+// The state in a `SnapshotFile` of release 0.1.0. All by `ByteWriter`: version, group, revision, runs by their index,
+// variables by their key, answers in order of arrival, proposals by their node.
 // Version 2 adds the trace context of each run.
 extension LegacyState {
     package func restore(snapshotFile: [UInt8], in engine: ExecutionMachine) throws(MalformedBytes) {

@@ -9,6 +9,16 @@ import RaftoralWorkflows
 /// rows, so the next start continues after a crash. No log entry has a part in it: every replica gets the same rows by itself.
 ///
 /// A trial, as by `raftoral log verify`, writes to memory. So it moves only the runs that the release had in memory: its log needs no others.
+///
+/// 1. One transaction sets the version to 5, creates the empty table `migration`, and moves the types of
+///    `search_attributes` into the namespace `default`.
+/// 2. Each further transaction moves up to 5,000 runs (`runCountPerTransactionMax`) from the tables `executions` and
+///    `execution_events`, or ended ones from `runs`, and deletes their old rows. A start that finds the table
+///    `migration` continues here.
+/// 3. The last one drops `migration` and the two old tables. If runs could not be decoded, these tables stay as
+///    `unreadable_executions` and `unreadable_execution_events`.
+/// 4. The old file cannot return space to the file system. So a compact copy that can takes its place, or does so at a
+///    later start if the disk has no room for it.
 struct StoreMigration {
     /// Runs that one transaction of a migration moves.
     private static let runCountPerTransactionMax = 5_000

@@ -2,10 +2,26 @@ import RaftoralBase
 import RaftoralRaft
 
 /// The log of a node: one sequence of batches for all its groups, in segment files that are filled with zeros ahead of
-/// time, so that a batch costs one write and one fdatasync. The bytes are in docs/internals/disk-format.md.
+/// time, so that a batch costs one write and one fdatasync. `LogFormat` has the bytes.
 ///
 /// Confined to one loop; what blocks runs in work items. At most one batch is being written at a time, which is what
 /// makes a torn write possible at the very end of the log only.
+///
+/// When a group no longer needs its entries up to an index, a `compacted` record says so in the next batch. Once this
+/// is durable, the node deletes the oldest segments that no group needs. It deletes them one by one, and synchronizes the
+/// directory after each, so that no gap can appear.
+///
+/// A group with few entries could keep an old segment forever. So the node updates a group's state store, and then
+/// compacts its log, if the group needs the oldest segment and has written to no later one. With more than 8
+/// (`segmentCountMax`) segments it does so in any case.
+///
+/// The zeros ahead of the writes reserve space for batches. When there is no space for more zeros, the node refuses a
+/// batch before it writes any of it, and continues when there is space. Before that, when fewer than `reserveByteCount`
+/// zeros are left, it refuses new commands, and keeps the rest for accepted commands and votes.
+///
+/// A copy-on-write file system may refuse a batch in the middle. Then the node first makes the written part zeros
+/// again, durably. A segment that was sealed when there was no space for the next one stays sealed. Any other error
+/// stops the log.
 public final class DurableLog {
     let directory: String
     let disk: any Disk

@@ -4,6 +4,9 @@ import RaftoralBase
 /// Confined to one loop.
 ///
 /// The form of the file: magic, the bytes, checksum of all before. Earlier programs do not look at it.
+///
+/// The bytes are an `InstanceReport`. If the file is missing, damaged or of another cluster, the node starts anyway and
+/// learns its contents again.
 public final class InstanceFile {
     private static let name = "instances"
     private static let temporaryName = "instances.new"

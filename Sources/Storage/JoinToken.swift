@@ -1,6 +1,11 @@
 import RaftoralBase
 
-/// The form of the file that holds the token of a join: magic, byte count, token, checksum of all before.
+/// The form of the file that holds the token of a join.
+///
+///     magic | byte count u8 | token in UTF-8 | checksum of all before u32
+///
+/// A node stores the token before it asks a cluster for an id for the first time, and uses the same one until it has an
+/// identity. After that the file is not read. A repair deletes it before it removes the identity.
 enum JoinTokenFile {
     static let name = "join-token"
     static let temporaryName = "join-token.new"

@@ -1,6 +1,8 @@
 import RaftoralBase
 
 /// Remembers across restarts when this node last sent a whole backup.
+///
+/// The content is the text `CLUSTER MILLISECONDS`.
 package struct LastBackupFile: RecordFile, Sendable {
     package static let name = "last-backup"
     package static let magic = Array("RAFTOLB1".utf8)

@@ -1,7 +1,47 @@
 import RaftoralBase
 import RaftoralRaft
 
-/// The bytes of the log, as docs/internals/disk-format.md has them. All integers are little-endian.
+/// The bytes of the log. All integers are little-endian, and each checksum is a CRC-32C.
+///
+/// All groups of a node share one log. It is a sequence of batches, numbered from 1, in segments. Each write covers
+/// whole units of 4,096 bytes: the unchanged end of earlier batches in the first unit, the batch, and the zeros after
+/// it. So it can bypass the page cache.
+///
+/// A segment is a file of zeros. Its header is written with the first batch, so a file that has only zeros is a
+/// prepared segment. Segments are never reused, because a start tells an incomplete write from damage by the zeros in
+/// and after it.
+///
+///     0 magic | 8 version u32 | 12 zeros | 16 number of the segment u64 | 24 sequence number of its first batch u64
+///     | 32 zeros | 60 checksum of bytes 0-59 | 64 batches
+///
+/// When the next batch does not fit, the node seals the segment with an empty batch of kind 1, and synchronizes it
+/// before it writes to the next segment. So every used segment except the last ends with a seal. Each segment begins
+/// with the state of every group. So a group needs older segments only for their entries.
+///
+/// A batch:
+///
+///     0 checksum of bytes 4-31 | 4 magic | 8 sequence number u64 | 16 byte count of the records u32
+///     | 20 count of the records u32 | 24 count of blank parts u32 | 28 `BatchKind` u8 | 29 zeros | 32 records
+///     | zeros | trailer u64
+///
+/// A record. Its checksum covers the 8 bytes of the batch's sequence number, and then the record from byte 4 on:
+///
+///     0 checksum | 4 byte count with this header u32 | 8 `RecordType` u8 | 9 zeros | 12 count of entries u32
+///     | 16 group u64 | 24 content
+///
+/// The content of each type, with sizes in bytes:
+///
+/// - entries: index of the first (8); then for each: term (8), byte count of the data (4), kind (1), 0 (3), data. They
+///   replace all entries of the group from the first index on.
+/// - hard state: term (8), vote (8), commit index (8).
+/// - snapshot: metadata; the group's log continues after it.
+/// - compacted: index (8), term (8); the entries up to there are no longer needed.
+/// - group state; only at the beginning of the first batch of a segment: term (8), vote (8), commit index (8); index
+///   and term where the log starts (16); index and term of the last entry (16); 0, or 1 and the metadata of the last
+///   snapshot record.
+///
+/// The metadata of a snapshot is index (8), term (8); then voters, learners, outgoing voters and future learners, each
+/// as a varint count and node ids (8 each); auto-leave (1).
 enum LogFormat {
     static let version: UInt32 = 1
     static let segmentMagic: [UInt8] = Array("RAFTOLOG".utf8)

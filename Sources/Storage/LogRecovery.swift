@@ -128,6 +128,30 @@ struct GroupProblem: Error, Equatable {
 }
 
 /// Reads the whole log, changes nothing, and tells how to continue.
+///
+/// It reads the segments in the order of their numbers, batch by batch, and checks:
+///
+/// - the checksum of every header and record;
+/// - the sequence numbers and the numbers of segments have no gap;
+/// - every segment except the last used one is sealed, and nothing follows a seal;
+/// - entries follow each other without a gap, and their terms never decrease;
+/// - the group states at the beginning of a segment agree with the segments before it;
+/// - no segment is missing that has a needed entry, and all committed entries are there.
+///
+/// If a check fails, it refuses the log and names the file and the offset. There is one exception. The last batch of
+/// the last used segment may be an incomplete write of a crash. Its bytes become zeros again if nothing follows it and
+/// one of these is true:
+///
+/// - its header is all zeros, because its sector was not written;
+/// - its header is invalid, and everything after it is zeros;
+/// - its header is valid, a record is invalid, and some bytes are *missing*: the trailer is zeros, there are more blank
+///   parts than the header says, or the file ends before the batch does.
+///
+/// In all other cases it is damage. A later batch or a later used segment proves that the batch was once durable. And
+/// if no bytes are missing, something has changed them: a flipped bit removes neither a sector nor the trailer.
+///
+/// The node then writes the last batch again, unchanged, and synchronizes it and the directory. The process before may
+/// have been killed between `pwrite` and `fdatasync`, and then the batch may be only in the page cache.
 struct LogRecovery {
     var groups: [GroupID: RecoveredGroup] = [:]
     var states: [GroupID: GroupState] = [:]

@@ -28,7 +28,23 @@ struct KeptIdentity: Equatable {
     var generation: UInt32
 }
 
-/// The form of the identity file: magic, version, byte count, payload, checksum of all before.
+/// The form of the identity file. All integers are little-endian.
+///
+///     magic | version u32 | byte count of the payload u32 | payload | checksum of all before u32
+///     payload: cluster id string | node id u64 | incarnation u64 | advertised address string
+///              | count of groups varint | group ids u64 each | in version 2 the generation u32
+///
+/// The file is replaced as a whole. Each start raises the incarnation by one before the node serves. The identity is
+/// written before everything else in the directory except the join token.
+///
+/// - Without groups, it comes from an interrupted bootstrap.
+/// - With group 0 alone, it is that of a spare node. Its store `4294967295.state` stays empty.
+/// - With node id 0, it belongs to no node: a repair has removed the node from the cluster, and the next start deletes
+///   the remaining data.
+/// - The generation N says which data is in use: 0 (and version 1) stands for `log`, `state` and `snapshots`, N for
+///   `log.N`, `state.N` and `snapshots.N`. A recovery, a restore and a change of the group write the next generation
+///   beside the present one. It takes effect when the identity names it. The next start deletes the files of other
+///   generations, and leaves their directories empty.
 enum IdentityFile {
     static let name = "identity"
     static let temporaryName = "identity.new"

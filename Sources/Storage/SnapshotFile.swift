@@ -2,7 +2,11 @@ import RaftoralBase
 import RaftoralRaft
 
 /// The file in which version 0.1.0 keeps the first state of a group. A start moves it into the state store; nothing writes one.
-/// The bytes are in docs/internals/disk-format.md.
+///
+///     0 magic | 8 version u32 | 12 byte count of group and metadata u32 | 16 byte count of the data u64
+///     | 24 checksum of the data u32 | 28 group u64 | metadata, as in `LogFormat` | checksum of all before u32 | data
+///
+/// The data is a version (1 byte, 1), the digest of the applied entries (8), and the state (string).
 package struct SnapshotFile: Equatable {
     var group: GroupID
     var index: LogIndex

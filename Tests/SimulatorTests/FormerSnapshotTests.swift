@@ -7,7 +7,7 @@ import XCTest
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralStorage
 
-/// Data directories whose first state is in snapshot files, as docs/internals/disk-format.md describes them.
+/// Data directories whose first state is in snapshot files, as `SnapshotFile` describes them.
 final class FormerSnapshotTests: XCTestCase {
     private let path = "/data/snapshots/1-1.snapshot"
 

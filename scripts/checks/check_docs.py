@@ -1,7 +1,7 @@
 """Checks the documents, and prints one line for each mistake.
 
 - A relative link leads to a file that exists, and its anchor to a heading of that file.
-- A page that another file names, such as `docs/internals/disk-format.md`, exists.
+- A page that another file names, such as `docs/internals/formats.md`, exists.
 - Each page can be reached from README.md by links.
 - A code block below a comment that names a file, `<!-- FILE -->`, is that file. Below `<!-- part of FILE -->` it is a part of it.
 - A limit that a page names exists. A number before its name, such as 64 MiB (`segmentByteCount`), is its default.

@@ -4,6 +4,20 @@ import RaftoralBase
 /// only once, so writers cannot fork the chain. Tests/Models/fence.pml checks the rules. Confined to the loop.
 ///
 /// Each method makes one attempt, and can be repeated after a failure.
+///
+/// 1. Objects are created, and never replaced. Each link is named by the index after the link before it. A writer that
+///    finds its name taken continues after that object.
+/// 2. A writer never skips a name. If no voter has the next entries, the leader uploads an image, and then a gap that
+///    ends at its index. The chain begins with a gap named 1. After a promotion this gap names the former cluster
+///    instead of an image.
+/// 3. A seal ends the chain. Its members are those of the new cluster.
+/// 4. A link below the floor is void. Writers and readers check the floor after they have created or read a link.
+/// 5. An image counts only when a link at or above the floor covers its index.
+/// 6. Pruning first raises the floor to the link that covers the oldest image that stays. Then it deletes links and
+///    images below the floor.
+/// 7. A manifest needs the claim `complete`, which its writer creates after the last part. Deleting parts above the
+///    floor needs the claim `abandoned`, unless their own writer does it and has sent no claim. So an image with a
+///    manifest never loses a part.
 package final class ArchiveChain {
     package enum Appended {
         /// This object is the chain's next link. Another writer, or an earlier attempt, may have created it.

@@ -4,6 +4,28 @@ import RaftoralCZstd
 import RaftoralStorage
 
 /// Compresses, encrypts and checks the objects of an archive. It is pure, and runs on worker threads.
+///
+/// The fields of an object. Integers are little-endian, and a string is a varint with the byte count, then the bytes.
+///
+///     magic | format u32 | name of the object, from the cluster on, string
+///     | kind u8 | varints: first, last, first time, last time, bound, previous gap, log size, image id,
+///       image size, parts, image time | digest before u64 | digest after u64 | protocol level u32 | image checksum u32
+///     | strings: program, predecessor, members | source varint | varints: count of branches, group and time of each
+///     | strings: key id, salt | size of the body before compression, varint | body | tag, 16 bytes, if encrypted
+///     | CRC-32C of all before u32
+///
+/// `ObjectHeader` has the meaning of the fields from `kind` to the branches. Every later format keeps magic, format and
+/// checksum in their places. A reader refuses a protocol level above its own.
+///
+/// The body is one frame of Zstandard (RFC 8878). For entries it has the term (varint), kind (u8) and data (string) of
+/// each. Gaps, seals and manifests have an empty body. A cut has the number of groups, and for each its id, index and
+/// time (varints) and its digest (u64).
+///
+/// AES-256-GCM encrypts the body, and authenticates all bytes before it. HKDF-SHA-256 (RFC 5869) derives from the
+/// master key:
+///
+/// - 32 bytes of key and then 12 of nonce, with the object's random salt of 32 bytes and the info "raftoral object".
+/// - The key id of 8 bytes, with a salt of 32 zeros and the info "raftoral key id".
 package struct ObjectCodec: Sendable {
     package static let format: UInt32 = 1
     /// An object of the archive, before and after compression. Larger ones are refused.

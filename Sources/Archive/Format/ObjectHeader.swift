@@ -2,8 +2,7 @@ import RaftoralBase
 import RaftoralMessages
 import RaftoralProtobuf
 
-/// What an object of the archive says of itself. It is authenticated, but not encrypted. docs/internals/archive-format.md has the
-/// layout.
+/// What an object of the archive says of itself. It is authenticated, but not encrypted. `ObjectCodec` has the layout.
 package struct ObjectHeader: Equatable, Sendable {
     package enum Kind: UInt8, Sendable {
         case entries = 1

@@ -1,6 +1,16 @@
 import RaftoralBase
 
 /// The names of a group's objects. Numbers have 20 digits, so that names sort as their numbers do.
+///
+/// The names begin with `CLUSTER/GROUP/`. `TIME` is in Unix milliseconds, and `ID` is random.
+///
+/// - `log/FIRST`: a link of the chain: committed entries from index `FIRST` on, a gap, or a seal.
+/// - `image/INDEX-TIME-ID/N`: part `N`, from 0, of the file of a state store: 8 MiB before compression.
+/// - `image/INDEX-TIME-ID/claim`: only the word `complete` or `abandoned`, without a header.
+/// - `image/INDEX-TIME-ID/manifest`: written last: the image is complete.
+/// - `floor/FIRST`: empty. The highest one is the *floor*; without any, the floor is 1.
+///
+/// The folder `probe/` has the objects by which nodes test the store.
 package struct ObjectNames: Sendable {
     package let logFolder: String
     package let floorFolder: String

@@ -7,6 +7,16 @@ import RaftoralMessages
 ///
 /// No entry is earlier than an entry of another group that it depends on, so the entries up to any time are a consistent state. A
 /// time that can be restored stays so until it is pruned. Confined to the loop.
+///
+/// 1. Each link announces the branches of its group: the groups that are split from it, and for group 1 also the added
+///    ones. No entry before the time of a branch depends on its group. An aborted split is no branch.
+/// 2. A chain begins only when the last link of its parent announces it, and is no seal.
+/// 3. The first gap of a split group ends at `split`, and names its source. It has an image instead if the source's
+///    chain lacks that entry.
+/// 4. A time can be restored if each group that exists by then has a later entry, and no gap around it.
+/// 5. A promotion seals group 1, then its branches, and so on. A chain that has not begun gets a seal named 1. These
+///    seals have only the id of the new cluster. Then it creates `CLUSTER/cut`, with the new members and the entry
+///    after which each group continues.
 package final class GroupChains {
     package struct Part {
         package let chain: ArchiveChain

@@ -4,6 +4,17 @@ import RaftoralMessages
 import RaftoralStorage
 
 /// What a standby keeps in its `StandbyFile`. It stays after the promotion, so that both commands can be repeated.
+///
+/// The content is three strings (token, address, cluster id), the group (varint), and the varint 0, or 1 and the header
+/// of a seal.
+///
+/// A standby has `state/N.state`, and neither a log nor an `identity`, so nodes refuse its directory. After the fence
+/// it takes these steps, each of which it can repeat after a crash:
+///
+/// 1. It creates the first object of the new cluster's chain: a gap that names the old cluster instead of an image.
+/// 2. It stores the seal in this record.
+/// 3. It raises the store's index and term by 1, with the new voters (`Succession`), and writes `state/0.state`.
+/// 4. It writes `identity`.
 package struct StandbyRecord: Equatable, Sendable {
     /// A seal names the directory by this random text. An emptied directory at the same address must not become the same node
     /// again, because it has forgotten that node's votes and entries.

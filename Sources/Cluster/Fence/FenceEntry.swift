@@ -1,7 +1,15 @@
 import RaftoralBase
 import RaftoralRaft
 
-/// The payload of an entry that changes the `FenceState`. docs/internals/disk-format.md has the format.
+/// The payload of an entry that changes the `FenceState`.
+///
+/// It stands in place of a command: the byte 1, its kind (1 byte), and varints.
+///
+/// - 1, renewal: the proposer's lag bound in milliseconds (0: none), the number of members, and their ids.
+/// - 2, release: the id of a former member whose lease has ended, and the index of its last renewal.
+/// - 3, unbind: the index of the renewal that has lifted the bound. That entry is archived, or the archive is
+///   abandoned.
+/// - 4, stop: the length and the id of the cluster that a seal names; empty in a planned switch.
 package enum FenceEntry: Equatable, Sendable {
     /// The proposer asks for a lease of this length. Without a bound, it states that it serves without a lease.
     /// `members` are those of the group, as the proposer knows them.

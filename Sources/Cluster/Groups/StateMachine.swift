@@ -135,7 +135,7 @@ extension StateMachine {
         }
     }
 
-    /// Returns the log position of the snapshot. docs/internals/disk-format.md, "Data of a snapshot", has the format.
+    /// Returns the log position of the snapshot. `SnapshotFile` has the format.
     func restore(_ snapshot: Snapshot, of group: GroupID) throws(NodeError) -> StateHead {
         do throws(MalformedBytes) {
             var reader = ByteReader(snapshot.data)

@@ -4,6 +4,8 @@ import RaftoralRouter
 import RaftoralStorage
 
 /// The payload of an entry at which every replica computes checksums of its state. No machine sees it.
+///
+///     0 u8 | id u64 | index after which the runs to compare began u64
 package struct VerifyMark {
     /// No protobuf message begins with this byte.
     static let prefix: UInt8 = 0

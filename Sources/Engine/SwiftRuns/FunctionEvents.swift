@@ -7,6 +7,10 @@ import RaftoralTemporalMessages
 // for a signal or an update and the answer to an update are markers, named `KIND/KEY`. A durable wait is a timer, named
 // `POSITION-EPOCH/KEY`, as the activities, children and sent signals of functions are. The timer of a wait for a signal or an update has
 // `within/` before that, and a child that is not awaited has `start/`. An event's task id is the log entry that brought it.
+//
+// A marker's `details` has `place`, the JSON object `{"position":…,"epoch":…,"attempt":…}`, and `result`. A failure is
+// in `failure`; `result` then contains the error itself if its type is known. A wait receives the oldest signal or
+// accepted update of its name that no earlier wait has received.
 
 extension Payload {
     /// `temporal.api.common.v1.Payloads` with this one alone.

@@ -3,7 +3,12 @@ import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralStorage
 
-/// Schedules and time zones as rows of the state store, and back. docs/internals/disk-format.md describes the columns.
+/// Schedules and time zones as rows of the state store, and back.
+///
+/// - `schedules`: a schedule, by the log entry that created it. `progress` is a `ScheduleProgress`.
+/// - `schedule_definitions`, `schedule_outcomes`: its `ScheduleDefinition`, and its `ScheduleOutcome` if it has one.
+/// - `schedule_attributes`: a value of one of its search attributes, as in `run_attributes`.
+/// - `time_zones`: the `TimeZoneRules` of a zone that the cluster has used.
 enum ScheduleTables {
     /// What is large and changes rarely has a table of its own, so that an action does not write it again.
     struct Parts: OptionSet, Sendable {

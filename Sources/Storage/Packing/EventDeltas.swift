@@ -1,5 +1,18 @@
 /// Replaces the id, time, type and task id of each history event by their differences from the event before. These fields are a
 /// quarter of a small history, and zstd finds little in them. An event of any other shape is kept as it is, so nothing is lost.
+///
+/// The content begins with the id of the first event. Each further event has the next id. The time and the task id
+/// begin at 0.
+///
+/// An event begins with one of these:
+///
+/// - 2 × its type: the increase of the time in milliseconds, the increase of the task id, and its attributes (string).
+/// - 2 × its type + 1: its attributes (string). The time and the task id stay the same.
+/// - 0: the whole encoded event (string). This is for events with other fields or a finer time, and changes neither the
+///   time nor the task id.
+///
+/// The field number of the attributes is the type plus 5, with these exceptions: plus 7 for the types 15 and 16, plus 3
+/// for 17 and 18, plus 8 for 20 to 24, and plus 0 for 25 to 27.
 enum EventDeltas {
     /// The tags of `History`, `HistoryEvent` and `Timestamp` in Temporal's API.
     private enum Tag {

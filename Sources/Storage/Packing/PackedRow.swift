@@ -1,6 +1,39 @@
 import RaftoralBase
 
-/// The compressed form of a run's state, or of a part of its history (docs/internals/packed-rows.md). Any thread may use it.
+/// The compressed form of a run's state, or of a part of its history. Any thread may use it.
+///
+/// A value that begins with the byte 0 is *packed*. Any other value is *plain* protobuf. A run may have both kinds, so
+/// nothing is migrated. Packing is local to a node: limits, quotas, `history_bytes` and `raftoral cluster verify` all
+/// use the plain bytes.
+///
+/// These values stay plain:
+///
+/// - all values in a store of version 5, which release 0.3.0 must be able to read;
+/// - a value that packing would not make smaller, or that has more than 16 MiB (`packedRowByteCountMax`);
+/// - a state of less than 256 bytes (`packedStateByteCountMin`), and that of a running run with callbacks;
+/// - what a run writes after its history has reached 256 MiB (`packedHistoryByteCountMax`).
+///
+/// A reader enforces both upper limits, so a forged file cannot make it unpack more. A malformed value makes only its
+/// own run unreadable.
+///
+/// The parts of a packed value, whose numbers are varints:
+///
+/// - mark: 0.
+/// - form: 1: the frame contains the plain value. 2: it contains `EventDeltas`.
+/// - size: the byte count of the plain value.
+/// - repeats: their count, then four numbers for each: its distance from the end of the previous one, its length, the
+///   source row, and the offset in that row.
+/// - frame: a zstd frame (RFC 8878) without its first 4 bytes, the magic number. It needs the dictionary in
+///   `RowDictionary`.
+///
+/// If the data of a payload has at least 256 bytes (`sharedPayloadByteCountMin`), a run stores it once, in the row
+/// where it first appears. Each later copy in the history or the state is a *repeat*: the frame has zeros in its place.
+/// Runs share nothing with each other.
+///
+/// The source row is a `first_event` of the same run, or 0 for the value itself. The offset counts plain bytes, so the
+/// source may be packed or plain. The bytes at that offset are never a repeat themselves. A source row is at most 256
+/// times as large as the payload, which bounds the work of a read; a payload that first appears in a larger row is
+/// stored a second time.
 package enum PackedRow {
     /// What the frame contains.
     package enum Form: UInt8 {

@@ -20,7 +20,14 @@ public struct BackupInfo: Equatable, Sendable {
 }
 
 /// A backup: a SQLite file with the tables of a state store, one more about itself, and views for people.
-/// docs/internals/disk-format.md has the columns.
+/// docs/internals/formats.md#backups has the columns.
+///
+/// It has no journal, and the checksums of a store. No row is packed, unless it is malformed. A backup of version 6 has
+/// no free pages and no `auto_vacuum`.
+///
+/// A restore copies the file to `DATA/backup`, packs the rows of version 6 on the way, and then makes it the state
+/// store of its group. It first drops the views, and deletes the row in `head` and all state that a node keeps in
+/// memory; the runs stay in the file. The first transaction of the new cluster writes `head` and that state again.
 public enum BackupFile {
     public static let format: Int64 = 1
     private static let cacheByteCount = 8 << 20

@@ -4,6 +4,11 @@ import RaftoralBase
 ///
 /// A writer calls `prepare`, writes each file to its `stagedPath`, and calls `complete`. The manifest is replaced as a whole, so a
 /// crash leaves the former backup of the folder or the new one. All calls block.
+///
+///     manifest: magic | cluster id | time i64 | encoded `DirectoryState` | count of files
+///               | group and last index of each, u64 | checksum of all before
+///
+/// A file is named `group-N.sqlite.TIME` until the manifest is durable, and readers prefer that name.
 package struct BackupManifest: Equatable, Sendable {
     package struct Part: Equatable, Sendable {
         package var group: GroupID

@@ -6,6 +6,17 @@ import RaftoralBase
 /// power cut has torn and reads the store without it, which before a checkpoint is right and after its beginning gives
 /// old values. With the mark the two are distinguished. It stays when the checkpoint has ended: the log is empty then, and
 /// the next one is another.
+///
+///     0 magic | 8 version u32 | 12 end of the last transaction u64 | 20 checksum of the log after its header u32
+///     | 24 header of the log, 32 bytes | 56 checksum of all before u32
+///
+/// - If the log has this header, a checkpoint may have been interrupted, and the store is incomplete without the log.
+///   Then the log must have this checksum; otherwise the node refuses to start.
+/// - Any other log may end in an incomplete write. SQLite uses the part before it.
+/// - A damaged header of the log is repaired from this file.
+///
+/// Before SQLite opens a store with a log that is not empty, the node writes the log again, unchanged, and synchronizes
+/// it: the process before may have left it only in the page cache.
 struct CheckpointMark: Equatable {
     static let suffix = "-checkpoint"
     private static let magic = Array("RAFTOCKP".utf8)

@@ -2,6 +2,11 @@ import RaftoralBase
 import RaftoralRaft
 
 /// The name of an image of a state store that came from another node, beside the store whose place it is to take.
+///
+/// `GROUP-INDEX.image` is the state store of another node as of INDEX. The file gets this name when it is complete,
+/// checked and durable. The log then records that it continues after INDEX. After that the node deletes the journal of
+/// the old store, and renames the image to `GROUP.state`. If a crash interrupts this, the next start does the same with
+/// an image that is newer than the store, and deletes others.
 struct IncomingImage: Equatable {
     var group: GroupID
     var index: LogIndex

@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralRaft
 
-/// Tables of a state store that belong to one feature. docs/internals/disk-format.md has the columns.
+/// Tables of a state store that belong to one feature.
 package struct Tables: Sendable {
     package typealias RowChanges = @Sendable (StateDatabase) throws(StorageError) -> [String: StoredRow.Change]
 
@@ -30,6 +30,11 @@ package struct Tables: Sendable {
 }
 
 /// The tables of a program's state stores. The stores of all groups have all of them, as earlier releases expect.
+///
+/// The only row of `head` has the group, the applied index and term, the configuration (metadata as in `LogFormat`),
+/// the digest over all applied entries, and the revision of the newest variable. Its column `machine` has the whole
+/// state of group 0. For other groups it has the settings (string), the newest time (8), and the sequence number of the
+/// first remembered request (varint).
 package struct StateSchema: Sendable {
     /// The highest `StateBatch.schemaVersion` that the program can read.
     let version: Int64

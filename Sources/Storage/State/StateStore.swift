@@ -6,6 +6,20 @@ import RaftoralRaft
 ///
 /// Confined to one loop. Other threads use the file: one connection writes, some make short reads, and others long ones. So
 /// neither kind of read waits for the other, or for a batch. A checkpoint cannot end during a long read, so the two exclude each other.
+///
+/// After 20,000 (`storeEntryCount`) applied entries, 16 MiB (`storeByteCount`) of them, or 4,096 changed runs
+/// (`changedCountPerBatch`), one transaction updates the store to the newest applied index. A list or a deletion causes
+/// one at once. SQLite first writes the transaction to its journal, a write-ahead log whose index is in the memory of
+/// the process. As soon as no list runs, a *checkpoint* copies the journal into the database. Only after that does the
+/// node compact the group's log up to this index.
+///
+/// Each transaction also deletes expired runs and those of deleted namespaces: up to 2,000 (`deletedCountPerBatchMax`),
+/// and two more for each run that it writes. SQLite reuses their pages. When more than a quarter of the file is free,
+/// each transaction returns up to 16 MiB to the file system (`auto_vacuum = INCREMENTAL`). With less than 512 MiB of
+/// free disk space it returns nearly all free pages, does not fill them with zeros first, and deletes only as many runs
+/// as the journal has space for.
+///
+/// On a full disk the node rolls a transaction back, and retries until there is space. Any other error stops it.
 package final class StateStore {
     package let group: GroupID
     /// Called when the last long read that ran has ended.

@@ -3,9 +3,12 @@ import Glibc
 import RaftoralBase
 
 /// SQLite's files over the `Disk` seam. Every page of a database carries a CRC-32C in its last bytes, checked each time
-/// that the page is read: what was damaged is refused with its file and offset. The bytes are in docs/internals/disk-format.md.
+/// that the page is read: what was damaged is refused with its file and offset.
 ///
 /// One for each open database, used by one thread at a time.
+///
+/// SQLite leaves the last 8 bytes of each page of 4,096 free. They hold the checksum (4) of the offset (8 bytes) and
+/// the rest of that page, and zeros (4).
 final class StateVFS {
     static let pageByteCount = 4096
     /// At the end of each page, kept free by SQLite: the checksum, then zeros.

@@ -5,6 +5,9 @@ import RaftoralRaft
 ///
 /// A note in the next set names the store, which stays untouched until the identity says that this set is in use. Then `finish` moves
 /// it, also after a crash. All calls block.
+///
+/// The note has the old and the new group (8 bytes each), and the new `configuration` of the store's head. The old set
+/// of data is deleted only after `finish`.
 package struct StoreMove: RecordFile {
     package static let name = "move"
     package static let magic = Array("RAFTOMV1".utf8)

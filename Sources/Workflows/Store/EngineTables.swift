@@ -4,7 +4,21 @@ import RaftoralEngineMessages
 import RaftoralStorage
 import RaftoralTemporalMessages
 
-/// The engine's state as rows of the state store, and back; `RunTables` has its runs. docs/internals/disk-format.md describes the columns.
+/// The engine's state as rows of the state store, and back; `RunTables` has its runs.
+///
+/// - `engine`: the only row: `state` is a `MachineState` of engine.proto, with the protocol level, the last split, and
+///   the groups that this one has split from.
+/// - `namespaces`: a namespace: its `number` (0: `default`), its `name`, and `record`, a `NamespaceRecord` with its
+///   range of hashes, its retention and the types of its search attributes. A deleted or moved one has neither name nor
+///   record, and stays until its runs are deleted. In group 1, the row -1 - `number` is the stub of a namespace that
+///   lives in another group.
+/// - `reset_pieces`: up to 1 MiB of what a reset needs of the ended runs that have continued its base run. The pieces
+///   travel through the log ahead of the reset, which deletes them. If the reset does not come, they expire 30 s after
+///   the last piece.
+/// - `requests`: up to 1,024 answers to requests about variables, before the sequence number `up_to`. Each has 24
+///   bytes: a fingerprint of the request id (SipHash-2-4, 16), and the answer (8): the revision, 1 bit for swapped or
+///   existed, and 2 bits for the method.
+/// - `origins`: which proposals of a node have been applied, as a window of bits.
 package struct EngineTables {
     package typealias Statement = (sql: String, values: [StateValue])
 

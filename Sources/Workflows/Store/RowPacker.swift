@@ -5,6 +5,11 @@ import RaftoralStorage
 import RaftoralTemporalMessages
 
 /// Turns changed runs into the bytes of their rows, within one transaction on the store's thread.
+///
+/// The table `run_payloads` lets later transactions find a run's payloads. `key` is the length × 2^32 plus the
+/// checksum, and `first_event` and `start` are the source row and the offset. The writer compares the bytes before it
+/// uses a source, and readers do not use the table. A run's rows are deleted when it ends, or with the run if its state
+/// has repeats.
 struct RowPacker {
     struct Rows {
         var state: [UInt8]

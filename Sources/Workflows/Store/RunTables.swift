@@ -4,7 +4,41 @@ import RaftoralEngineMessages
 import RaftoralStorage
 import RaftoralTemporalMessages
 
-/// The tables of runs. Only the store has all runs, so no batch replaces them. docs/internals/disk-format.md describes the columns.
+/// The tables of runs. Only the store has all runs, so no batch replaces them.
+///
+/// - `run_states`: a run of any kind. `state` has all of it except the history, and the other columns serve indexes and
+///   lists.
+/// - `run_events`: a part of the history of a run: `events` is a `temporal.api.history.v1.History` whose first event
+///   has the id `first_event`. It has up to 32 KiB (`eventRowByteCountMax`), or one event. The parts in order of
+///   `first_event` are the whole history. In version 6, `events` may be packed.
+/// - `slot_counts`: the sums of what limits count, by queue or type and by key (`kind` 0: attempts of activities, 1:
+///   runs, 2: runs that wait).
+/// - `run_counts`: the number of runs of a namespace, type and status.
+///
+/// Columns of `run_states`:
+///
+/// - `run`: the index of the entry that started the run.
+/// - `namespace`: its *section*: the number of the namespace, plus 2^30 for a standalone activity, or 2^31 for a
+///   standalone Nexus operation. Such an operation has its name in `type`, its endpoint in `queue` and its service in
+///   `root_id`. `run_attributes`, `run_counts`, `run_waits` and `wait_groups` have the same; `run_tasks` and
+///   `slot_counts` have the number alone.
+/// - `workflow_id`, `run_id`, `type`, `queue`: the queue of a Swift workflow is `raftoral/functions`.
+/// - `started_ms`, `execution_ms`: its start, and the time of its first task: Unix milliseconds.
+/// - `parent_id`, `parent_run_id`, `root_id`, `root_run_id`: null without a parent.
+/// - `request_id`: of a start by `StartWorkflow`; otherwise null.
+/// - `superseded`: 1: a later run of the workflow id has been deleted. This one does not become the newest again. 2: an
+///   import has put it out of order, and the search for the newest run skips it.
+/// - `status`: a `WorkflowExecutionStatus` of Temporal's API; 1 is running.
+/// - `closed_ms`, `closed_index`: the time and the entry of its end. While it runs, the time is the last second of the
+///   year 9999, so that lists have it first.
+/// - `event_count`, `history_bytes`, `checkpoint_count`: the size of its history.
+/// - `due_ms`: when its next timer, timeout or message is due; null: never.
+/// - `owner`, `owner_incarnation`: of a Swift run that has to execute; null while it is parked.
+/// - `remembered`: below protocol level 7: 1 if entries can find the run, which is then in the memory of every node.
+/// - `state`: an `ExecutionState` of engine.proto. In version 6 it may be packed.
+///
+/// A standalone activity has its id in `workflow_id`, and its type in `type`. Its history is an `ActivityTaskScheduled`
+/// event. At its end, an event that ends a workflow adds the outcome; a timeout is a `WorkflowExecutionFailed`.
 package enum RunTables {
     /// `closed_ms` of a run that has not ended: the last second of the year 9999. So lists have these runs first.
     package static let openMilliseconds: Int64 = 253_402_300_799_000

@@ -163,6 +163,23 @@ struct HandOut: Sendable {
 }
 
 /// A row of `run_tasks`, of any kind.
+///
+/// Tasks are in the order of priority, fairness key and time. `weight` is in thousandths. `pin` is the version to which
+/// the run is pinned, and `bucket` its place in a ramp, from 0 to 9,999, or -1 if any ramp takes it. The stored values
+/// of `kind`:
+///
+/// - 0, 1: a workflow task or an activity that waits for a worker.
+/// - 2: a task that a forwarded `poll` has got, with its `token`, so that a new leader recognizes a repetition of the
+///   poll.
+/// - 3: a run that waits for a limit.
+/// - 5: an attempt of a Nexus operation that is due, with the id and name of its endpoint as `fairness_key`. For a
+///   callback to a URL that has the origin, and `event` its negated number. `poll` has the path of its URL.
+/// - 90: a callback that keeps failing, by origin.
+/// - 91: a notice for the verdict, with the `closed_ms` of its run as `due_ms`, its cause as `poll` and the type as
+///   `pin`. `priority` is 1 for a lost callback, 2 for a run near a limit, and 3 for one terminated at a limit.
+/// - 92: a held run, with its stage as `event` and the id of its import or export as `poll`.
+/// - 93: an attempt that was under way at its import, with the id of its event as `due_ms`.
+/// - 94: an unanswered message to another shard, with half of its receiver's hash as `due_ms` and its id as `event`.
 package struct TaskRow: Hashable {
     let key: [StateValue]
     let content: [StateValue]

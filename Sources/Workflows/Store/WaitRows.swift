@@ -40,6 +40,11 @@ package struct WaitGroup: Sendable {
 }
 
 /// The tables `run_waits` and `wait_groups`: what each running run waits for, and the sums, so that no diagnosis reads all runs.
+///
+/// - `wait_groups`: the number of running runs of a type that wait for the same: the `kind` of Wait.swift, a queue, a
+///   failing activity and a cause. `wait` is a hash of these.
+/// - `run_waits`: a running run: its group, since when it waits (0: not known), and the signal or update that a Swift
+///   run waits for.
 struct WaitRows {
     private struct Key: Hashable {
         let namespace: Int64

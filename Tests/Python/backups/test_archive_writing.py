@@ -1,4 +1,4 @@
-"""What nodes write to an archive, as docs/internals/archive-format.md describes it, on good and bad days."""
+"""What nodes write to an archive, as `ArchiveChain` and `ObjectCodec` describe it, on good and bad days."""
 
 import io
 import json

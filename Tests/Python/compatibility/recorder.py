@@ -70,7 +70,7 @@ def result_fields(answer):
 
 
 def log_entries(folder, wanted_group=1):
-    """The commands of a group by index, with their envelopes: docs/internals/disk-format.md."""
+    """The commands of a group by index, with their envelopes: `LogFormat` and `ProposalEnvelope`."""
     entries = {}
     for segment in sorted(folder.glob("*.log")):
         data, batch = segment.read_bytes(), 64

@@ -17,7 +17,7 @@ def crc32c(data):
 
 
 def without_groups(identity):
-    """The identity file as it was before the groups had begun: docs/internals/disk-format.md."""
+    """The identity file as it was before the groups had begun: `IdentityFile`."""
     payload = identity[HEADER_BYTE_COUNT:-4]
     assert payload[-8 * GROUP_COUNT - 1] == GROUP_COUNT
     payload = payload[: -8 * GROUP_COUNT - 1] + b"\0"

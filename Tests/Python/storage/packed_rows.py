@@ -1,4 +1,4 @@
-"""A second reader of docs/internals/packed-rows.md, for tests that open a state store and not a backup."""
+"""A second reader of the format of `PackedRow`, for tests that open a state store and not a backup."""
 
 import ctypes
 import functools

@@ -1,4 +1,4 @@
-"""What must hold within a state store, and between those of replicas. docs/internals/disk-format.md describes the tables."""
+"""What must hold within a state store, and between those of replicas. `RunTables` describes the tables."""
 
 import collections
 import contextlib

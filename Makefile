@@ -16,7 +16,8 @@ UNCHECKED = -Xswiftc -enforce-exclusivity=unchecked
 # Debug information takes 15 % of the build. Backtraces and profiles name functions without it; DEBUG_INFO=dwarf adds lines.
 DEBUG_INFO ?= none
 # With the Swift runtime within, a node takes less memory and starts sooner.
-# docs/internals/decisions/0026-jemalloc.md has the reason for the allocator.
+# jemalloc saves 5 % of a workflow's instructions, for 2 MiB more in an idle node. mimalloc is about as fast, but Debian has no archive
+# of it. Package.swift names no allocator: a program that embeds a node chooses its own, and the sanitizers need theirs.
 RELEASE = --static-swift-stdlib -debug-info-format $(DEBUG_INFO) $(UNCHECKED) --jemalloc
 SWIFT_BUILD = scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$(CONFIGURATION)),$(RELEASE))
 # Whole seeds are code of all modules at once: what one module inlines from another counts.

@@ -4,8 +4,8 @@ import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralStorage
 
-/// Writes a folder with the backups of all groups at one time of the cluster. docs/internals/decisions/0048-backups-of-groups.md says
-/// why that state is consistent.
+/// Writes a folder with the backups of all groups at one time of the cluster. `BackupCut` says why that state is
+/// consistent.
 final class GroupBackups {
     /// How often a backup of several groups begins again, because a node has failed or has missed the time, or a group was added.
     private static let backupAttemptCountMax = 6

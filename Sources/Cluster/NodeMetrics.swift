@@ -4,6 +4,10 @@ import RaftoralTelemetry
 
 /// What a node counts of itself while it works. What it can be asked for at any time is not counted here but read when
 /// somebody looks: see `Cluster.collect`.
+///
+/// A call takes a few microseconds. To look up a metric by name and labels, under a lock, would take a large part of
+/// that. And what is read from the state always agrees with it. Through swift-metrics the node's metrics would also
+/// reach the program's backend, with its costs and names.
 final class NodeMetrics {
     let proposalSeconds = MetricHistogram()
     let readSeconds = MetricHistogram()

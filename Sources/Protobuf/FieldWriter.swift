@@ -2,10 +2,13 @@ import RaftoralBase
 import RaftoralCProtobuf
 
 /// Writes an encoded message from its end to its beginning, so the length of a submessage is known when its header is written.
-/// Callers write the field with the highest number first. The bytes are those that protobuf-c would pack
-/// (docs/internals/decisions/0025-encoding.md). The format: protobuf.dev/programming-guides/encoding.
+/// Callers write the field with the highest number first. The bytes are those that protobuf-c would pack.
+/// The format: protobuf.dev/programming-guides/encoding.
 ///
 /// `@_effects(releasenone)` states that a method frees no object of its caller, which then retains no argument for the call.
+///
+/// Replicas of all releases must give an event the same bytes. `FieldWriterTests` compares every kind of message with
+/// what protobuf-c packs.
 public struct FieldWriter: ~Copyable {
     /// The written part is `start..<end`, and `floor..<start` is free.
     @usableFromInline var start: UnsafeMutablePointer<UInt8>

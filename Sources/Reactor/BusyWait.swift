@@ -2,8 +2,15 @@ import Glibc
 import RaftoralBase
 
 /// Decides whether a thread looks for what it expects instead of sleeping, because a wake-up takes as long as a fast disk's
-/// `fdatasync` (docs/internals/decisions/0017-threads-and-wakeups.md). It does so only while waits are short, and while no other
-/// thread needs the core for long.
+/// `fdatasync`. It does so only while waits are short, and while no other thread needs the core for long.
+///
+/// - On a virtual machine, the wake-ups of one write take longer than its `fdatasync`. A thread stays awake for up to
+///   500 µs, after 8 waits that were about as short. It yields its core between two looks: without that, three nodes on
+///   2 cores wrote at half the rate.
+/// - A thread that yields to a busy process waits for its whole time slice. After two such losses, it sleeps at once
+///   for 200 ms.
+/// - Staying awake only helps a caller that waits for each answer. So it stops for 50 ms after a write of 4 or more
+///   entries, and while a worker is behind. Under a CPU quota it is off.
 struct BusyWait {
     /// Short waits after which a thread stays awake. The answers to the heartbeats of an idle cluster are fewer.
     static let shortWaitCountMin = 8

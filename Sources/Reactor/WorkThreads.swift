@@ -6,6 +6,10 @@ import Synchronization
 /// Threads for what would block a loop, each started when all before it are busy.
 ///
 /// An item goes to the thread that became idle last: what it will touch is still near, and the others sleep on.
+///
+/// libuv's pool wakes the thread that has slept longest. Its `uv_async_send` (1.44) makes the woken loop call
+/// `sched_yield` until it returns, which takes 4 ms and more on a busy machine. So the node has its own threads, and
+/// they wake the loop by an eventfd.
 final class WorkThreads: @unchecked Sendable {
     // Unchecked, because all state is under `lock` or atomic.
     private let lock = Lock()

@@ -5,6 +5,20 @@ import RaftoralRouter
 import RaftoralTransport
 
 /// Answers the requests on a node's port that are not gRPC: the files of the page, and calls in JSON. Confined to the loop.
+///
+/// A connection's first bytes tell HTTP/1.1 from HTTP/2, and within HTTP/2 the content type tells gRPC from the rest. A
+/// request becomes an encoded message, and takes the way of a gRPC call through the router.
+///
+/// - http-parser reads HTTP/1.1. It parses bytes from memory, so TLS, client certificates and the budgets of
+///   connections are those of gRPC. A server library needs a socket of its own, and so a second copy of each byte
+///   behind TLS. Debian 12 maintains http-parser and has no llhttp, its successor. Only `HTTP1RequestReader` knows the
+///   library.
+/// - Routes and JSON come from descriptors. A new call needs no code for HTTP. For Temporal's services they are the
+///   public descriptors, which `make proto` takes from the Python SDK, because the node's own messages have bytes in
+///   the place of payloads and failures.
+/// - The JSON reader is our own, and builds no tree. It copies numbers and payloads as they are written, so no digit is
+///   lost. The runtimes of protobuf that read JSON know no shorthand for payloads. A test compares it with Python's
+///   protobuf on random messages.
 package final class WebServer {
     /// Parameters in the query of one URL.
     static let parameterCountMax = 64

@@ -1,4 +1,4 @@
-// How the home divides a limit among the shards (docs/internals/decisions/0055-shared-limits.md). No run begins beyond the limit.
+// How the home divides a limit among the shards (decision 55). No run begins beyond the limit.
 //
 // Modelled: a limit of 2, and a shard that is halved once. The home grants any ceiling that the rules allow. Reports and entries are
 // delayed without bound. Any 2 of these events happen: a shard loses an answer or its leader, a shard is recovered, the home gets a

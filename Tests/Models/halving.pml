@@ -1,4 +1,4 @@
-// What follows the commit of a halving (docs/internals/decisions/0051-halving.md). split.pml has the steps up to it.
+// What follows the commit of a halving (decision 51). split.pml has the steps up to it.
 //
 // Modelled: two halvings of one group, whose 4 runs have the hashes 0 to 3. Each run has a deadline, and a replicated sum counts it.
 // Leaders search for strays, and their entries are lost, repeated and delayed without bound. The store deletes a run some time after

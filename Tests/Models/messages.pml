@@ -1,4 +1,4 @@
-// The result of a Nexus operation on its way between workflow groups (docs/internals/decisions/0047-between-groups.md).
+// The result of a Nexus operation on its way between workflow groups (decision 47).
 //
 // Modelled: a handler and its caller, which begin in one group or in two. Each may be frozen once by a split, which is aborted or
 // moves it to a new group. A step is one applied entry. Requests and answers are lost, repeated and delayed without bound.

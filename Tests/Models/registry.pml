@@ -1,4 +1,4 @@
-// How group 1 creates and deletes namespaces in other groups (docs/internals/decisions/0047-between-groups.md).
+// How group 1 creates and deletes namespaces in other groups (decision 47).
 //
 // Modelled: 2 namespaces that may be deleted. The first is spread over groups A and B, and the second is whole in A. One split may move
 // A's shard of the first to group C, or halve it, and the leader of group 1 hears of its outcome at any later time.

@@ -1,4 +1,4 @@
-// Messages between the shards of a namespace (docs/internals/decisions/0052-messages-between-shards.md).
+// Messages between the shards of a namespace (decision 52).
 //
 // Modelled: one run sends 2 messages to a run in another shard. Each of the two may be halved away once. A step is one applied entry.
 // Messages, answers and confirmations are lost, repeated and delayed without bound. Each side's time goes from 0 to 3 at its own pace.

@@ -1,7 +1,7 @@
 """Writes the descriptors of Temporal's public API that the HTTP API needs, as a FileDescriptorSet, to standard output.
 
 They are those of the package `temporalio`: all calls with their routes, the messages of the served calls, and those that an `Any`
-can hold. See docs/internals/decisions/0023-http.md.
+can hold. See decision 23.
 """
 
 import importlib

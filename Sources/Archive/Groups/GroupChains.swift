@@ -17,6 +17,27 @@ import RaftoralMessages
 /// 5. A promotion seals group 1, then its branches, and so on. A chain that has not begun gets a seal named 1. These
 ///    seals have only the id of the new cluster. Then it creates `CLUSTER/cut`, with the new members and the entry
 ///    after which each group continues.
+///
+/// Why the rules are so:
+///
+/// - A chain begins only after its parent's chain has announced it, because following the announcements from group 1
+///   finds every group that may have a lease.
+/// - A plan is announced from its `split` on, because a group without a chain holds the common time back, and the copy
+///   before the split may take hours.
+/// - The chain of a split group begins after the commit, and continues its source's, because a chain proves the commit,
+///   and the first lease waits for no image.
+/// - An idle leader adds an entry every second, because the common time is that of the slowest chain.
+/// - A standby applies entries only up to the common time, because it cannot undo them.
+/// - A promotion seals all chains, and then creates one object with the cut and the members, because rival operators
+///   cannot each win some of the groups.
+/// - A planned switch continues from the end of each chain, because after the stop entries no group lacks anything.
+/// - Pruning keeps the common time, and the source of a group that has no image of that age, because each leader prunes
+///   only its own chain.
+/// - A group that is recovered within its cluster continues at a far higher index, because its chain cannot go back,
+///   but can have a gap.
+///
+/// Rejected: Leases that depend on the common time would bound the loss of the whole cluster, but one dead group would
+/// stop all others.
 package final class GroupChains {
     package struct Part {
         package let chain: ArchiveChain

@@ -3,6 +3,14 @@ import RaftoralCluster
 import RaftoralTelemetry
 
 /// Keeps the archive up to date while this node leads. Each tick starts the work that is due, and nothing waits for it.
+///
+/// Every replica keeps its log until a heartbeat says that it is archived, also across a restart. A leader that lacks
+/// entries hands over to a voter that has them. Joining nodes do not read the archive, because the cluster must not
+/// depend on it.
+///
+/// A restore executes commands again, perhaps weeks later and by a newer program. So even a bug fix in `apply` needs a
+/// protocol level. The digests cover entries, not state; `archive verify --deep` compares states. While the bucket is
+/// down the log grows, a restart reads all of it, and a disk that fills up drops it, which leaves a gap.
 package final class Archiver: GroupService {
     /// The status warns of an archive that is older than this. An idle cluster adds an entry every 10 s.
     private static let archiveWarningMilliseconds: UInt64 = 30_000

@@ -4,6 +4,34 @@ import RaftoralTelemetry
 
 /// Decides whether this node may serve, so that it never does while a promoted standby does. `FenceKeeper` proposes the entries
 /// that this depends on. Confined to the loop.
+///
+/// With `--archive-lag-max`, a node serves only while it has a *lease*. It reads its own clock, and proposes a
+/// *renewal*. Once that entry is archived, the lease lasts until the reading plus the bound. A seal ends the archive,
+/// so all leases have ended when a standby has waited for the bound after its seal.
+///
+/// - `AnswerGate` checks the lease when an answer or a task leaves, because an entry may commit long after its
+///   proposal.
+/// - `AttemptGate` checks it before each attempt of a Swift step and each call of a URL, because these need no entry.
+/// - Renewals need no lease, pass the limits of pending commands, and may use the disk's reserve, because the cluster
+///   must resume by itself.
+/// - The state has each node's bound, and objects show the largest, because the flags of nodes differ during a rolling
+///   restart.
+/// - A removed member's bound counts until the leader has waited for it, because that node may still have its lease.
+/// - If the archive shows a bound, a node without one serves only after an object without a bound, because a standby
+///   would trust the old bound.
+/// - A *stop entry* ends the cluster: no later command has an effect, because the stop must outlast elections and
+///   restarts.
+///
+/// After a planned stop, nodes still acknowledge earlier entries for 500 ms (`farewellMilliseconds`), because a task
+/// whose answer is dropped waits for its timeout in the new cluster. Then they send their clients away.
+///
+/// Only an operator can know that an archive is gone for good. `--abandon-archive` therefore takes the index from the
+/// node's refusal: a flag that stays in a unit file does not disable a later fence.
+///
+/// An outage of the archive that outlasts the bound is an outage of the cluster. An answer that has passed the check
+/// may still arrive after a promotion, and a step that has begun may still finish. A cluster that is moved to another
+/// archive gets its leases from there, so the standbys of the former archive must not be promoted. Without an archive,
+/// a cluster has none of these entries.
 package final class Fence: Lease {
     let attempts: AttemptGate
     var renewals: LeaseRenewals

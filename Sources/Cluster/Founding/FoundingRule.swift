@@ -1,9 +1,38 @@
 import RaftoralBase
 import RaftoralMessages
 
-/// What an empty node does after one round of questions to its peers. Decision 30 shows why no order of rounds makes two clusters.
+/// What an empty node does after one round of questions to its peers.
 ///
 /// A round must begin after the node's last promise is durable. Answers may be stale in every other way.
+///
+/// Each empty data directory draws a *token*, which is lost with the disk. A *roster* lists the tokens and addresses of
+/// the N first members. The cluster's id and first state, with N voters, are a function of the roster. An empty node
+/// asks all its peers in rounds:
+///
+/// 1. Promise. If every address answers as empty, and these are exactly N nodes including itself, it stores their
+///    roster durably.
+/// 2. Found. If all nodes of its roster answer with that roster in a later round, it writes the first state. If one has
+///    changed its protocol level and none is a member yet, they wait for equal levels and promise again.
+/// 3. Change. A node may promise another roster, because a founder may lose its disk. But the nodes that were in all
+///    its rosters, the *common* ones, must be a majority of each.
+/// 4. Follow. It also takes its place in a roster that a common node has founded, or whose cluster has elected a
+///    leader.
+/// 5. Join. If the cluster's roster lacks its token, it joins under a new id.
+/// 6. Listen. Before a promise it waits until members would have reconnected to its address, and asks those that call,
+///    too.
+///
+/// Why there is one cluster: Suppose that two founded rosters share nodes. These have promised both, so by rule 3 they
+/// are a majority of both, and neither cluster elects a leader without one of them. The first shared node to enter each
+/// cluster had nobody to follow, so it used rule 2. Each of these two has then, after its own last promise, seen the
+/// other one before that one's last promise. That is a cycle in time.
+///
+/// Why a lost disk does not stop it: If a surviving node has founded the cluster, the others follow it. Otherwise
+/// nothing was committed, and they promise a roster with the new token.
+///
+/// - Two sets of N empty nodes that share no node and never see each other found two clusters. No rule could tell them
+///   from two installations.
+/// - If a majority of a promised roster is exchanged before the first election, the rest waits for an operator. No data
+///   exists at that point.
 struct FoundingRule {
     enum Step: Equatable {
         /// The text says what is missing.

@@ -2,10 +2,22 @@ import RaftoralBase
 
 /// The time that a cluster goes by, as one node knows it: Unix time that passes like the monotonic clock (the one that goes
 /// on while the machine is suspended), never goes back, and approaches the time of day slowly.
-/// docs/internals/decisions/0012-cluster-time.md says why.
 ///
 /// The leader tells its followers the time with its heartbeats, so that whoever leads next continues it. When no node
 /// knows it, because all have been down, the time of day says for how long.
+///
+/// The leader's time of day would not do: setting its clock forward by a day would end every wait of a day.
+///
+/// - After all nodes were down, no voter knows the time, and only the clocks of the machines say how long that was. The
+///   new leader uses the median of the voters' times of day (of an even number, the earlier one of the middle two), but
+///   never a time before the newest one in the log. Waits that have expired in the meantime end at once.
+/// - One wrong clock among three changes nothing.
+/// - After all nodes were down, wrong clocks on a majority look like a long outage. So does a wrong clock of a cluster
+///   of one node. Start nodes only after the clock has been set (`After=time-sync.target`).
+/// - If the clock was ahead when the cluster began, timestamps stay ahead for a long time. Durations are right anyway.
+/// - A virtual machine does not notice when its host pauses it, because its clocks stop as well. If this happens to all
+///   nodes at once, waits end later, by up to the length of the pause. The time of day then corrects this by 1 % of the
+///   elapsed time. To correct it at once, restart all nodes together.
 struct ClusterClock {
     /// What is to be added to the monotonic clock, in nanoseconds.
     private var offset: Int64 = 0

@@ -6,6 +6,10 @@ import RaftoralBase
 ///
 /// All integers are little-endian. The time is at a fixed place so that a leader stamps a forwarded proposal without
 /// encoding it again. Entries that Raft itself appends have no data and no envelope.
+///
+/// A state machine applies each proposal id once, so a node may repeat a proposal at any time. If a node installs an
+/// image that already contains its command, it knows that the command took effect, but not the result. The caller then
+/// gets `UNAVAILABLE`, and repeats the call with its own `request_id`.
 package struct ProposalEnvelope {
     static let version: UInt8 = 1
     static let byteCount = 33

@@ -6,6 +6,30 @@ import RaftoralRaft
 /// A pure function of what its leader sees, asked again and again: no step relies on an earlier one having been made,
 /// so a leader that ends, or a proposal that is lost, leaves nothing half done. Each group has a plan of its own; a
 /// node that is out of one group and still in another is nothing special.
+///
+/// It takes the first step that applies:
+///
+/// 1. Remove learners that were removed from the cluster.
+/// 2. Remove voters that were removed from the cluster. This needs contact within the last half second with a majority
+///    of those that remain. If a learner can replace the voter, both changes happen in one joint step.
+/// 3. If the leader itself was removed, transfer leadership.
+/// 4. Add missing members as learners. The new nodes of a split come in one step, so that they share an image. Step 1
+///    removes them once the split is decided.
+/// 5. Make learners that have caught up voters, while there are fewer than 5.
+/// 6. If there are 5 voters, let a learner that has caught up change roles with a voter that has been silent for a
+///    minute.
+/// 7. Make a voter with `--non-voter` a learner, if the others can continue without it. Such a member is never
+///    promoted.
+/// 8. If all voters answer, exchange one for a learner that shares its zone, or else its workflow group, with fewer
+///    voters (`Placement`).
+/// 9. Make a voter a learner if only fewer voters survive the loss of a zone. That number also takes the place of 5 in
+///    steps 5 and 6.
+///
+/// While a voter has a successor, its exchange for a learner, or its demotion, takes the place of steps 5 to 9.
+///
+/// A removal takes effect in a group only when step 2 allows it, so a forced removal cannot stop a group. Half a second
+/// is five heartbeats. The two seconds after which a node counts as lost would be too long here: the majority that step
+/// 2 relies on may have been lost a second ago.
 struct MembershipPlan {
     enum Step: Equatable {
         /// Nothing to do, or nothing that could be done safely now.

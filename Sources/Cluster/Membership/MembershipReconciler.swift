@@ -5,6 +5,9 @@ import RaftoralRaft
 
 /// The membership (group 0) says who is in the cluster. The leader of each group brings the group's configuration there, one change
 /// at a time. It compares states and does not follow events, so a lost change is made again on the next pass.
+///
+/// An outdated membership is harmless: a node leaves a group only if the membership says that it was removed, not if it
+/// is missing there.
 final class MembershipReconciler {
     private let node: NodeContext
     private let groups: [RaftGroup]

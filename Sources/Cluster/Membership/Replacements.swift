@@ -5,6 +5,18 @@ import RaftoralRaft
 
 /// Two members at one address are a former member and its successor. `MembershipPlan` moves the vote between them, and a leader
 /// ends the replacement here, in favor of the one that follows its log.
+///
+/// A node with an empty disk needs a new id. The entry that adds it makes it the *successor* of all members at its
+/// address. An address is only a hint, so each step is safe even if the former member lives:
+///
+/// 1. When a learner has caught up and the former member has not, they exchange roles in one joint change. The group
+///    promotes nobody else meanwhile. Of four voters with a dead one, the next lost disk would leave no majority. If
+///    the successor has caught up but is a non-voter or votes already, the former member becomes a learner without an
+///    exchange.
+/// 2. The leader of group 0 removes the former member when it votes nowhere and does not follow the log.
+/// 3. A former member that follows the log stays, if one of the two moves or the successor is silent.
+///
+/// A stream names its receiver, because one for the former member would displace the one for its successor.
 final class Replacements {
     /// A member that still works keeps its place when the node that has joined at its address is silent for so long.
     private static let silentSuccessorMilliseconds: UInt64 = 30_000

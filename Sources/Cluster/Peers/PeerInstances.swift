@@ -10,6 +10,32 @@ import RaftoralMessages
 /// What a member knows: the instance that took part last, and up to where the node has acknowledged committed entries. A
 /// node raises its incarnation durably before it serves, and keeps what it acknowledges. So an instance of a node that was
 /// not copied is always the newest one, and its log always reaches that far.
+///
+/// What a member does with a new instance:
+///
+/// - It has a lower incarnation than the known instance, or the same one with another token: the member refuses it.
+/// - It has a log that ends before the last committed entry that the node is known to have acknowledged: the member
+///   refuses it.
+/// - It arrives while another instance has an open stream: the member sends two PINGs to the other one. If that
+///   answers, the new one is refused. Without an answer within 1 s, the other one loses its stream.
+/// - Otherwise: the member admits it.
+///
+/// - Before a node serves, it asks all members that it can reach (`StartHandshake`). One refusal ends it. A member that
+///   was unreachable at that time refuses the node's stream until the node has called its `Handshake`.
+/// - An admitted instance counts as known only when it opens a stream, which it does after all reachable members have
+///   answered. Otherwise a member that knows nothing yet could admit a copy, and later refuse the original.
+/// - Any member can decide after a power cut. Twice a second, a leader sends the members what has changed: which
+///   instances take part, and up to which index each has acknowledged committed entries. Members store this in the file
+///   `instances`, at most every 2 s, and at once for a new instance. Clients' writes do not wait for it.
+/// - Instances are known without a leader, too, because all nodes keep streams to the voters.
+/// - `--repair-from-peers` is refused while the original runs, because it would remove the original from the cluster.
+///   On a bad network the original may answer too late. So the leader removes a node that repairs itself only after 2 s
+///   without a message from it.
+/// - Members cannot detect what none of them knows: acknowledgements of the last 2 s before a power cut, or a vote
+///   after which the node has acknowledged nothing.
+/// - A copy that starts while its original is unreachable replaces it, if it has everything that the members know of.
+///   The original then ends.
+/// - Programs of earlier versions ignore the file and send no instance. They are always admitted.
 struct PeerInstances {
     /// Whether another instance of the node has a stream to this member.
     enum Contact {

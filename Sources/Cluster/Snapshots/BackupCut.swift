@@ -2,6 +2,14 @@ import RaftoralBase
 import RaftoralTransport
 
 /// Stops one replica before its first entry that is later than a time, until a backup has pinned that state. Confined to the loop.
+///
+/// - The command picks a time a moment ahead of all groups' clocks. One replica of each group applies nothing later
+///   until it has pinned its store. No entry is earlier than an entry of another group that it depends on, so these
+///   states are consistent.
+/// - The files decide the splits, not group 0, whose entries have no reliable time. A split counts as committed exactly
+///   if its new group has a file. The command reads the membership before it picks the time and after all stores are
+///   pinned, and begins again if the groups differ. A side that is still frozen in its file ends the split after the
+///   restore, as it would after a crash.
 final class BackupCut {
     /// How far the time of a backup may be ahead of a group's clock. The backup waits for it.
     static let cutLeadMillisecondsMax: Int64 = 600_000

@@ -8,6 +8,21 @@ import RaftoralStorage
 /// The core takes no part in it. A leader may send any committed entries at any time, and each acknowledgement brings the
 /// member nearer to what the core has in memory, from where the core continues. As long as a member catches up, the
 /// segments with what it lacks stay on the disk (`DurableLog.retain`). Confined to the loop.
+///
+/// - Only complete segments are read, because they never change. The entries of the current segment stay in memory
+///   while a member catches up.
+/// - Segments may still contain entries that a later leader has replaced. Index and term identify the valid entry.
+/// - Entries that are still in memory are never sent from the disk. They may not be committed, and the disk of a new
+///   leader may have other entries at its end.
+/// - The kept segments take at most 256 GiB (`retainedByteCountMax`), and never more than the space that is still free
+///   on the disk while they exist. When the disk is full, they are deleted.
+/// - A node that was down for a short time gets entries instead of an image, as long as their segments exist.
+/// - A new leader has kept nothing for others. If its log lacks entries that a member needs, the member fetches another
+///   image from it.
+/// - If the leader is killed while a member catches up, its next start reads all kept segments. For each 4 GiB this
+///   takes half a minute on a disk that reads 150 MB/s.
+/// - A member becomes a voter only when the core replicates to it, the log in memory reaches back to its last entry,
+///   and it lacks at most 1,000 entries (`caughtUpEntryCount`) and 16 MiB (`caughtUpByteCount`).
 final class CatchUpSender {
     struct Receiver: Hashable, Comparable {
         var group: GroupID

@@ -7,6 +7,9 @@ import RaftoralTransport
 
 /// Has images of the state stores made for followers that are too far behind for the log, and hands them out piece by
 /// piece. One at a time is made for each group, shared by all who need one. Confined to the loop.
+///
+/// Raft refuses a snapshot whose configuration lacks the receiver. So an image goes to further followers only if it
+/// contains all members, and the log still has the entries after it.
 final class SnapshotSender {
     private struct Image {
         var id: UInt64

@@ -26,6 +26,12 @@ struct Inheritance {
 
 /// Changes the group of a running node: closes its `Cluster`, switches the data directory, and starts another one behind the same
 /// ports. Confined to the loop.
+///
+/// - A node that changes its group closes its connections. Calls that it has not answered within 50 ms fail with
+///   `UNAVAILABLE`, which SDKs repeat.
+/// - Its incarnation rises and its counters begin at 0, as after a restart.
+/// - It skips the handshake of a start, which would wait for members that are down. Each member still refuses its
+///   stream until they have shaken hands.
 final class Regrouping {
     /// How long calls in flight may take when a node changes its group. The clients of the others repeat them.
     private static let regroupGraceMilliseconds: UInt64 = 50

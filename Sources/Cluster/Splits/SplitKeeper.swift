@@ -6,6 +6,19 @@ import RaftoralRaft
 /// Takes the steps of a split that fall to the leader of either side, and publishes what the group owns. It compares the group's
 /// state with group 0's, so a new leader continues where the last one has stopped, and an entry that was lost is proposed again.
 /// Tests/Models/split.pml checks the rules.
+///
+/// The steps of a split:
+///
+/// 1. A spare node that an open plan names becomes a learner of the source, and hands over the leadership of group 0
+///    (`ReplicaKeeper`).
+/// 2. The source's leader proposes `split` when all new nodes have kept in step for 1 s, or near for 10 s, and group 0
+///    confirms a read. It asks group 0 to abort if a new node has copied nothing for 60 s, or the namespaces have been
+///    frozen for 5 s.
+/// 3. A learner whose store is at the `split` of its plan founds the new group, and campaigns at once.
+/// 4. The new leader asks group 0 to commit when it has applied an entry of its term, so that a majority has the state.
+/// 5. When the plan is decided, both leaders propose `end_split`. After an abort, each new node deletes its copy, and
+///    is spare.
+/// 6. When the source's leader has ended the split and removed the learners, it has group 0 settle the plan.
 final class SplitKeeper {
     /// A split is aborted when its namespaces have been frozen for so long.
     private static let frozenMillisecondsMax: UInt64 = 5_000

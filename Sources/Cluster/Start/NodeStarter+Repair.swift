@@ -9,6 +9,13 @@ extension NodeStarter {
     ///
     /// What that node had acknowledged may be lost, so it must never acknowledge or vote again: first the cluster lets
     /// it go, which takes a majority without it, then its identity is given up, and only then is anything dropped.
+    ///
+    /// This is as safe as a permanent crash: two majorities share a voter, which is not the damaged node, and the new
+    /// id has made no promises. Catching up under the old id would not be, because nobody knows which promises the node
+    /// had made.
+    ///
+    /// After a crash the next attempt finds that the old id is removed, and continues. Without a majority of undamaged
+    /// voters nothing is deleted.
     func repair(
         _ damage: NodeError, of identity: NodeIdentity?, _ advertised: HostPort
     ) async throws(NodeError) -> Cluster {

@@ -8,6 +8,12 @@ import RaftoralTransport
 
 /// Brings the data of one workflow group to a running cluster that has lost that group, or awaits it. Group 0 gives the node a new id as
 /// the group's only member. A repetition replaces the node of the attempt before. Confined to one loop.
+///
+/// - A group that returns to a running cluster skips to a higher log index, a multiple of 2^36. So it repeats no run
+///   id, and its archive continues after a gap.
+/// - A returning group gets an empty shard for each one that its data lacks. An archive has no claims, so each shard
+///   also names the groups in which its namespace was created. The other groups' claims and the splits then give every
+///   range.
 package final class Refounding {
     /// What a backup or a survivor has of a group.
     struct Replica {

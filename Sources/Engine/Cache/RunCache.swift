@@ -23,6 +23,18 @@ package enum RunName: Hashable, Sendable {
 
 /// The runs that this node has in memory. Not replicated: cache and store together are the state at the applied index, because a
 /// changed run stays until the store has it.
+///
+/// - Receivers are known beforehand. An entry delivers messages only to runs that follow from its command and from the
+///   state of its own run. A receiver that `apply` discovered could be in one node's cache and not in another's.
+///   Further hops take further entries.
+/// - Expiry follows from the cluster's time. An ended run is absent as soon as the time of the newest entry has passed
+///   its end plus the retention. A mark that the leader moves would need an entry for each namespace, again and again,
+///   and would add nothing: all replicas agree on the time already. Each node deletes the rows when it suits it. An
+///   idle leader proposes an entry only to advance the time.
+/// - Swift runs that only wait are parked. The entry `park` records that a run needs no owner until its history grows.
+///   Otherwise each start of a node, and each loss of one, would replay all its waiting runs.
+/// - Each new command must name the runs that it reads (`Needs`). A miss inside `apply` breaks an invariant.
+/// - The stores of two replicas differ in the expired rows that they still have. Every read must leave these out.
 package final class RunCache {
     /// What the cache notes on each run.
     struct Entry {

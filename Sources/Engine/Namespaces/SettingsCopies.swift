@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralEngineMessages
 
-// The home of a spread namespace decides its settings, and the other shards copy them (docs/internals/decisions/0054-home.md).
+// The home of a spread namespace decides its settings, and the other shards copy them.
 extension ExecutionMachine {
     /// The revision follows the time, so a home that a recovery has set back gives none twice.
     func didChangeSettings(of namespace: Namespace, _ change: borrowing Change) {

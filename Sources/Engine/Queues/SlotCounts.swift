@@ -3,6 +3,14 @@ import RaftoralEngineMessages
 
 /// What limits count in one namespace: the attempts of activities that workers have, and the runs of limited types. It follows from
 /// the states of all runs, also of those that are only in the store.
+///
+/// - Limits are checked in `apply`. An attempt of an activity, and a run of a limited type, has a *slot* in its state.
+///   The engine counts the slots, and refuses the entry that would exceed a limit. The store keeps the sums, so a start
+///   reads no run for them.
+/// - A run that waits for a limit is a task, in a queue with the name of its type, and the attribute's value is its
+///   fairness key. Instead of a worker's poll, the entry `admit` takes it. So these runs need no second backlog.
+/// - A new limit counts earlier runs by entries, one for each. Counting all runs always would cost every workflow, and
+///   could not know the attribute.
 package struct SlotCounts: Equatable {
     package struct Name: Hashable, Sendable {
         package let isOfRuns: Bool

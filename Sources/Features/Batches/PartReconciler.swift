@@ -4,6 +4,15 @@ import RaftoralEngineMessages
 import RaftoralWorkflows
 
 /// The leader of a home calls the shards until each has its part of a batch job, and again from the end of its own part on.
+///
+/// - A batch job has a part in each shard, which selects its runs and takes its steps like a whole job. The home's
+///   leader repeats `SyncBatchPart` until all parts have ended, and then records their sum.
+/// - A shard remembers an ended part while the job runs at the home, and so do both its halves. Otherwise the part
+///   would start again.
+/// - A halving waits until the shard runs no job, because a job's selection and counts cannot be divided. New jobs are
+///   still accepted: one of them may be an urgent repair.
+/// - Parts select their runs at slightly different times. One that cannot start soon fails, because it would select
+///   workflows that nobody meant.
 final class PartReconciler: GroupService {
     private struct Watch {
         var survey = BatchParts.Survey(hasAllParts: false)

@@ -10,6 +10,14 @@ import RaftoralWorkflows
 ///
 /// An import sends each message again that has no answer in the sender's history. So an unanswered message must not have acted, and
 /// must not act later. Both are sure if the move holds its receiver, and that shard has no answer to it.
+///
+/// - Each page of a move asks all shards about its families, because any shard may have the member that matches the
+///   query.
+/// - A move lists no runs while a paused schedule has a start in flight, because the schedule would repeat that start
+///   in the other cluster.
+///
+/// A copy of a message that the network delays from before the hold until after `--finish` can still act in the old
+/// cluster.
 struct HoldCheck {
     private var questions: [CheckHoldRequest] = []
     /// The ids of the messages that the questions are about. The hold waits for the answers to all others.

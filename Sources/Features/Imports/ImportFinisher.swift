@@ -8,6 +8,29 @@ import RaftoralWorkflows
 
 /// On the leader: releases or deletes the held runs of an import, once its journal has the decision. It needs no command to run, and a
 /// new leader continues with the runs that are still held.
+///
+/// A running run arrives *held*: it keeps its tasks, deadlines and messages, but none takes effect. One function,
+/// `ExecutionMachine.obstacle(to:)`, refuses the commands that would change it. The journal of the import is part of
+/// the namespace's record, and accepts only the first of two decisions: release or undo.
+///
+/// The first read of a run is stored as a held run, too. The read after the fence replaces its state and its whole
+/// history under the same log index, so callers that wait for its result notice nothing.
+///
+/// Relatives are linked at the release, by the messages with which a reset takes over children. So they may arrive in
+/// any order, and a parent gets the end of a child that its history lacks.
+///
+/// - Time passes for a held run. Its timers and timeouts that are due fire at the release. Only the schedule-to-start
+///   and heartbeat timeouts of its activities begin again.
+/// - A parent keeps waiting for a child that has not been imported. It misses the end of one that arrives ended after
+///   the parent's release.
+/// - An ended run sends nothing, so a message that it had not delivered on the source is lost.
+/// - Messages of other runs, schedules and batch jobs wait for a held run. Callers get `UNAVAILABLE`.
+/// - Quotas refuse only a first read. A released run counts for its concurrency limit, even beyond it.
+/// - A run id exists once in a cluster, so a run cannot be imported into a second namespace.
+/// - The highest log index no longer tells the newest run of a workflow id. An older run that arrives late is marked in
+///   its state and its row.
+/// - An export has only histories and descriptions. So a hold first writes buffered events and waiting updates into the
+///   history.
 final class ImportFinisher: GroupService {
     /// Held runs of one import that the leader releases or deletes at the same time.
     private static let finishedRunCountMax = 256

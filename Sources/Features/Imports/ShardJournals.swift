@@ -8,6 +8,14 @@ import RaftoralTransport
 import RaftoralWorkflows
 
 /// The journals of an import into a spread namespace. That of the home decides, and each shard counts its own runs.
+///
+/// - Each shard has a journal with its own counts, and takes the epoch and the phase from the home, because `apply`
+///   knows only its own shard.
+/// - A change of the journal returns when all shards have it. A shard with an unfinished import also asks the home
+///   every second, because no shard may still obey an earlier command, and a call may end early.
+/// - The home hears from all shards before it changes the phase, because a restore must not have the decision without
+///   the runs.
+/// - The home ends a release or a deletion last, because its phase then speaks for all shards.
 struct ShardJournals {
     let workflows: Workflows
     let namespace: String

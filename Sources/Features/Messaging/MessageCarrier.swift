@@ -6,6 +6,32 @@ import RaftoralTelemetry
 import RaftoralWorkflows
 
 /// The leader keeps a `MessageLine` to each other shard of its spread namespaces, and tells it which runs have messages.
+///
+/// - A message for another shard becomes remote. It gets an id and all that the receiver needs of the sender, and keeps
+///   both through resets and splits. The leader's `MessageLine` repeats it in batches. Only messages of one run to one
+///   workflow wait for each other.
+/// - `receive_message` stores its answer, and a repetition gets that. `moved` and a receiver that is not ready are no
+///   answers. `answer_messages` removes the message, and records the event.
+/// - The receiver asks the sender's shard which answers it has applied, and deletes those by `forget_answers`.
+/// - Each copy carries the time of the state from which it was sent. `forget_answers` raises a watermark past the time
+///   of the confirmation, and older copies are refused. That is harmless, because a sender that still has the message
+///   sends a newer copy.
+///
+/// What may happen between the two entries (Tests/Models/shard_messages.pml):
+///
+/// - the child ends: its end waits for the answers to its start and its cancellation.
+/// - the parent ends: the answer queues the parent close policy. The run keeps the event, so that a reset does not
+///   repeat the message.
+/// - the sender gets a successor: that repeats the message under the same id, ahead of its own ones. Beyond a bound, or
+///   behind an adoption, it does not.
+/// - the parent is reset: the new run sends the message under the same id, and then adopts the child. An ended child
+///   reports its end again.
+/// - the child is deleted before that adoption: its end waits for the adoption, which keeps the run. If an ended parent
+///   has refused the end before the reset, the result is unknown. The new run then waits, because a guess could repeat
+///   the child's work.
+///
+/// Rejected: One watermark from the oldest unanswered message of all groups. A group that is down would keep all others
+/// from deleting any answer, and idle groups would have to report.
 final class MessageCarrier: EffectJob {
     final class Counts {
         var answered: UInt64 = 0

@@ -9,6 +9,17 @@ import RaftoralWorkflows
 
 /// On the leader of group 1: compares the registry with the other groups, and carries the difference. So a new leader finishes the
 /// creations and deletions of the old one, and the two sides agree again after either was recovered from an old replica.
+///
+/// Group 1 gives the names and numbers, because the entries of group 0 are not part of a consistent cut. What the
+/// leader finds, and what it does (Tests/Models/registry.pml):
+///
+/// - a stub that awaits its creation: sends the lowest number first. A group refuses the numbers that it has passed, so
+///   a late copy revives nothing.
+/// - a stub that awaits its deletion, or that no group claims: follows the committed splits to the namespace's last
+///   groups. It removes the stub when all of them lack the namespace, and the outcomes of their last splits are known.
+/// - a claim without a stub, after a recovery: asks the group, and restores the stub.
+/// - a copy of the endpoints with another digest: sends the differences. They apply only to the copy for which they
+///   were made.
 final class RegistryKeeper: GroupService {
     /// Namespaces of one group that the leader of group 1 deletes or checks at the same time.
     private static let checkedNamespaceCountMax = 8

@@ -12,6 +12,26 @@ import RaftoralWorkflows
 /// that it has lost in a recovery. A shard that has the revision adds no log entry.
 ///
 /// On the leader of any recovered shard, it bounds the wait for the settings.
+///
+/// - Group 1 has a stub of every spread namespace, also beside its own shard, because one record carries the creation
+///   and deletion to all groups.
+/// - All shards deliver their last callbacks before one is deleted, because a callback may wait for another shard.
+/// - The home tells the shards its revision after each change, and every 5 s. One with another revision fetches the
+///   differences. So a failover needs no further rule.
+/// - A copy applies only if the shard has taken no other since it asked, so a late entry changes nothing. Revisions
+///   cannot tell that, because a recovery may set the home back.
+/// - A recovered home first takes the settings with the highest revision among all shards, because its old retention
+///   could delete their runs.
+/// - Each shard has its own expiry, export position, count for a new limit, and drainage, because they describe its own
+///   runs.
+/// - A version is drained if all shards count no pinned run in two rounds, and none has had one between them, because a
+///   parent may start its child in a shard that has answered, and end before its own shard answers.
+/// - A start of a child counts for the version that it inherits until it is answered, because its parent may have
+///   ended.
+///
+/// Shards obey a change a moment apart. The deletion of a version is not atomic with its survey, so it can miss a run
+/// that a client pins meanwhile. A group takes every copy, so it may exceed the size limits that it applies to its own
+/// settings and deployments.
 final class SettingsKeeper: GroupService {
     /// Spread namespaces whose shards the leader of their home compares at the same time.
     private static let comparedNamespaceCountMax = 32

@@ -8,6 +8,9 @@ import RaftoralWorkflows
 
 /// Has the metrics on the usage of namespaces. On the leader, it reports in the log when a namespace crosses its quota of bytes,
 /// or a shard its ceiling.
+///
+/// Replicas delete expired runs at different times, so `apply` reads only the reported sum. The quota of bytes
+/// therefore applies one tick and one entry late.
 final class UsageWatch: GroupService {
     /// Namespaces whose usage is in the metrics: those with a quota or a limit first, and then the largest.
     private static let measuredNamespaceCountMax = 500

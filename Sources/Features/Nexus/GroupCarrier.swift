@@ -11,6 +11,15 @@ import RaftoralTransport
 ///
 /// An attempt ends only with an answer. While its group is out of reach or no worker polls there, it waits and logs nothing, as it
 /// would in a queue of this group.
+///
+/// - A callback whose caller the group does not own becomes remote, and stays so after an aborted split. The leader
+///   repeats it until the caller's group answers. `moved` and silence are not answers, and are not logged.
+/// - The caller keeps the ids of its last 128 deliveries, also through continue-as-new and resets. An operation ends
+///   once anyway. The ids give a repetition the same answer, and keep it from ending an operation that a reset has
+///   opened again.
+/// - Starts and cancellations are attempts, as for URLs. They wait in the memory of the target's leader, and only their
+///   outcome is logged.
+/// - A repetition that no longer finds its id marks the callback as failed, although the caller has the result.
 final class GroupCarrier {
     /// Nexus requests and results that are on their way to other groups.
     static let groupCallCountMax = 1_000

@@ -4,6 +4,12 @@ import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // How a schedule acts on workflows in other shards. It has one order in flight at most, and a start in flight counts as running.
+//
+// - A run reports its end or its reset to the home. The identity of its start names the schedule, so runs from before a
+//   halving need no mark. A report has the run's index, because each run of a chain has its own outbox, and reports can
+//   overtake each other.
+// - A blocked schedule checks that its run exists. A recovery may have lost it. Two failed checks, 30 s apart, end the
+//   wait.
 extension ScheduleProgress {
     /// How often a schedule with a due time asks another shard whether the workflow that it waits for still exists.
     private static let checkIntervalMillisecondsMin: Int64 = 30_000

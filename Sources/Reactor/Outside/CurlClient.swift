@@ -4,6 +4,19 @@ import RaftoralCUV
 import RaftoralCUVShims
 
 /// libcurl's multi socket interface on the loop: libcurl says which sockets and which time to wait for, and the loop calls back.
+///
+/// - A node loads it only with `--allow-url` or an archive in S3. Debian's libcurl needs 30 further libraries. So the
+///   program stays one file, other nodes use no memory for it, the system's updates fix it, and programs that embed a
+///   node build without its headers.
+/// - The node parses the URL, and libcurl gets one made of the parts. What parsers read differently is refused. A
+///   pattern is compared with these parts, never with the text.
+/// - The node resolves names. To cancel a transfer, libcurl waits for the thread of its own resolver, which would block
+///   the loop.
+/// - The system's CAs are tried in two steps: the folder, and then the bundle. With both at once, libcurl would parse
+///   the whole bundle on the loop for each connection.
+///
+/// The constants of libcurl's ABI stand in `CSystemShims/CCurlShims`; the compiler compares them with the headers where
+/// these are installed. A missing library shows at the start of a node, not when the program is installed.
 package final class CurlClient: HTTPClient, LoopResource {
     package enum Method: String, Sendable { case get = "GET", put = "PUT", post = "POST", delete = "DELETE" }
 

@@ -5,7 +5,14 @@ import RaftoralTransport
 /// Decides when the handler of a call runs, so that namespaces share the node, and starts yield to running workflows.
 ///
 /// Behind this point everything is first come, first served: the loop, the log and `apply`. So each namespace may have the same window
-/// of commands and reads in flight, and its further calls wait here (docs/internals/decisions/0034-admission.md). Confined to the loop.
+/// of commands and reads in flight, and its further calls wait here. Confined to the loop.
+///
+/// - Wait before refusing. A refused caller sends its payload again, which costs the node more than keeping the call.
+/// - A lasting flood is refused unread. When waiting has not helped, the line of starts stays short. The router reads
+///   only the namespace of a further start, checks the role, and sends a status that is encoded once. Starts over HTTP,
+///   of Swift workflows, or with an audit log are still decoded.
+/// - Each node counts the quota of calls by itself. Dividing it by the number of nodes would give a client with one
+///   connection only a part. Counting at the leader would add a round trip.
 package final class Admission {
     /// The calls of a namespace keep to its window for this long after another namespace was active.
     static let sharingMilliseconds: UInt64 = 5_000

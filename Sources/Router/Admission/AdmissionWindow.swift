@@ -4,6 +4,16 @@ import RaftoralBase
 ///
 /// That time includes the loop, the disks, the network and the load of other nodes, so none of them needs a model. The window changes
 /// once in each round, which lasts until work that began in it has ended.
+///
+/// - A busy node probes. Every 2 s by the time in the log, nodes with waiting calls admit only one call of each kind
+///   and namespace for 3 rounds. The target is at least 3 times what a command takes then, so a disk that becomes
+///   slower does not close the window.
+/// - A flood of starts follows the workers. The log shows which tasks had to wait. So a lone namespace's waiting starts
+///   get less room when such hand-outs appear for more than 12 rounds in a row, and more while none do. Reacting to
+///   each of them would leave workers idle. After 32 such rounds on a slow node this also holds if no start waits:
+///   starts are so cheap that they could crowd out the workers without a line. While there is more than one for 3 other
+///   commands, the room is halved, and rounds without one count too: a deep backlog has many. One write of the log
+///   takes at most half of that room, so that tasks reach the workers evenly.
 struct AdmissionWindow {
     /// A command, a read or a waiting call counts as so many bytes, in addition to its own.
     static let workOverheadByteCount = 8 << 10

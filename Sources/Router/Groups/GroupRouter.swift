@@ -2,7 +2,34 @@ import RaftoralBase
 import RaftoralMessages
 import RaftoralTransport
 
-/// What all routed calls of a node share (docs/internals/decisions/0050-routing.md). Confined to the loop.
+/// What all routed calls of a node share. Confined to the loop.
+///
+/// - The entry node checks the caller and the request, and writes the audit line. The replica that answers counts the
+///   quota, admits the call and checks its lease. So a node needs nothing from its own group to forward.
+/// - A call has one attempt at a time (`RoutedCall`). A replica never passes it on, but tells the entry node where to
+///   try next.
+/// - The map only suggests a group. `GroupServer` checks ownership before the handler, and again when a read or a
+///   `NOT_FOUND` leaves. Only group 1 says that a namespace does not exist.
+/// - The hash of an id or of a task token names the shard. A request with neither, such as a bare run id, asks one
+///   shard after the other.
+/// - A call to all shards ends when their answers cover every hash (`ShardRound`). Each answer has its range, so a
+///   halving hides nothing.
+/// - A change whose answer is lost is not repeated, because it may have no request id. Reads and the leader's calls
+///   are.
+/// - A node learns about other groups from their answers (`Replicas`). It probes the nodes that have its calls, those
+///   that a call waits for, and one more for its readiness. Idle traffic grows with the number of nodes, not with its
+///   square.
+/// - A call between groups carries the newest time of the sender's log, and so does its answer (`Router.callGroup`).
+///   The receiver first applies an entry that is as late (`TimeWaits`). A leader advances its clock by at most 1 s for
+///   that, and otherwise waits.
+/// - Until a node hears of a spare node or a second group, its calls take none of these steps. A long poll from before
+///   that ends with `UNAVAILABLE` if its namespace moves, and SDKs repeat it.
+/// - A `ResendCallbacks` that a split overtakes is repeated, and its count omits the callbacks of the first attempt.
+/// - A worker's report without a namespace is sent to all groups, because a task token names no group.
+/// - A call between idle groups adds an entry to both logs. Such calls fail while the groups' clocks differ by more
+///   than their timeout.
+/// - A namespace that is created while group 0 has no leader can be reached only at the nodes of its own group, unless
+///   that is group 1.
 final class GroupRouter {
     /// The calls that wait at one node for one group, with 4 KiB for each besides its request. Further ones are refused.
     static let waitingByteCountMax = 64 << 20

@@ -34,6 +34,10 @@ import RaftoralBase
 /// source may be packed or plain. The bytes at that offset are never a repeat themselves. A source row is at most 256
 /// times as large as the payload, which bounds the work of a read; a payload that first appears in a larger row is
 /// stored a second time.
+///
+/// zstd has level 1: level 3 saves up to 2 % more for 20 % more instructions. A dictionary learned from a cluster's own
+/// runs, or one frame for many runs, would keep the data of deleted runs, and damage to it would lose many runs at
+/// once.
 package enum PackedRow {
     /// What the frame contains.
     package enum Form: UInt8 {

@@ -4,6 +4,9 @@ import RaftoralBase
 ///
 /// A table with changes gets a new b-tree with the same row ids. All other trees are copied page by page, children first, with
 /// new page numbers. Free pages are left out. A copy of this value continues from the same place, with the same output.
+///
+/// Unpacking a backup by SQL would need its whole space on the node, which a nearly full disk lacks, and would write
+/// every byte twice. Only the first pages, the roots, depend on the rest, so `raftoral backup` writes them last.
 struct DatabaseRewrite {
     private struct Tree {
         let oldRoot: Int

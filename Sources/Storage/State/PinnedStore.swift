@@ -1,6 +1,9 @@
 import RaftoralBase
 
 /// A disk that shows a state store as it was at one moment, while the store continues to change.
+///
+/// Before a checkpoint overwrites a page for the first time, the old page goes to a sparse file in `backup/`. If that
+/// fails, the image ends and the store continues.
 package final class PinnedStore: ImageSource, Disk {
     package let head: StateHead
     private let file: PinnedFile

@@ -20,6 +20,14 @@ import RaftoralRaft
 /// as the journal has space for.
 ///
 /// On a full disk the node rolls a transaction back, and retries until there is space. Any other error stops it.
+///
+/// - Lists read the same file, through connections of their own. A second file for lists would need its own applied
+///   index, recovery and rebuild after each image, and would repeat the columns. In one file the indexes change in the
+///   transaction of their runs, and images and backups carry them.
+/// - Checkpoints wait for lists. The log may be compacted only when the journal is empty, and SQLite cannot empty a
+///   journal that a reader uses. A checkpoint that waited for a list inside SQLite would hold up all batches, and with
+///   them the entries. So batches continue into the journal while lists run. At 64 MiB (`journalByteCountMax`) of
+///   journal, new lists wait for the checkpoint instead.
 package final class StateStore {
     package let group: GroupID
     /// Called when the last long read that ran has ended.

@@ -9,6 +9,10 @@ import RaftoralBase
 ///
 /// SQLite leaves the last 8 bytes of each page of 4,096 free. They hold the checksum (4) of the offset (8 bytes) and
 /// the rest of that page, and zeros (4).
+///
+/// The journal is a write-ahead log, because its checksums cover every byte. Those of a rollback journal cover every
+/// 200th, so damage could reach the database. Pages of 8 or 16 KiB would make a store of ended runs 4 or 6 % smaller,
+/// but a small batch with random workflow ids would write 1.6 or 2.1 times as many bytes.
 final class StateVFS {
     static let pageByteCount = 4096
     /// At the end of each page, kept free by SQLite: the checksum, then zeros.

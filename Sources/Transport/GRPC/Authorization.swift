@@ -1,5 +1,9 @@
 /// The value of a header `authorization`. The calls of a connection share one while the value stays the same, so that a token is
 /// neither copied nor examined for each of them.
+///
+/// Access control keeps its finding here, until the token expires or the rules or keys change. A proxy that mixes the
+/// tokens of many callers on one connection causes a decoding and a hash for most calls, but no further check of a
+/// signature.
 package final class Authorization {
     static let name = "authorization"
 

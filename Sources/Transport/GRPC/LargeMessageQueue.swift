@@ -59,6 +59,12 @@ struct WaitingReservations {
 }
 
 /// Lets calls with large messages proceed a few at a time. The connections take turns.
+///
+/// A stream begins with a window of 64 KiB. A request's prefix tells its size, and this queue opens the window when
+/// there is room. A reservation expires after a second, so a slow sender or a long wait cannot block the queue.
+///
+/// TLS, gzip and decoding stay on the loop, with a budget for each turn. Passing work to a thread and back costs about
+/// 60 µs, many times the work of a usual call, and each message in its queue would take memory.
 final class LargeMessageQueue {
     /// A larger request of a unary call waits until the server has room for it.
     static let smallRequestByteCountMax = 64 << 10

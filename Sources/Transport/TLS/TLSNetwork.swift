@@ -25,6 +25,18 @@ public struct TLSSettings: Sendable, Equatable {
 /// A network whose connections are TLS, over one whose connections are not. Confined to the loop.
 ///
 /// New settings count for new connections; open ones continue with those that they began with.
+///
+/// A connection reaches its user only after the handshake. So incomplete handshakes have limits of their own (number
+/// and time), and do not count as connections. There is no session resumption: each connection authenticates again, so
+/// the removal of a CA applies to every new connection. Open connections continue.
+///
+/// A node that has a peer certificate asks for the server name `peer.raftoral.internal`. The server then uses another
+/// TLS context, with another certificate and another CA, which requires a client certificate. A caller that passes this
+/// handshake is a node. The certificate is checked against the name or address that the caller has connected to, as
+/// usual.
+///
+/// One port is simpler for clusters, containers and firewalls. With one context for both CAs, the server could not
+/// distinguish a client's certificate from a node's if both CAs signed the same name.
 public final class TLSNetwork: Network {
     private let inner: any Network
     private let clock: any Clock

@@ -5,9 +5,27 @@ import RaftoralRouter
 import RaftoralTransport
 
 /// The polls that one worker has sent to this node for one queue of a spread namespace. They wait here, and visit the shards that
-/// have tasks (docs/internals/decisions/0053-lobbies.md).
+/// have tasks.
 ///
 /// Only the worker cancels a visit. An overdue one continues without its poll, because the shard may have given it a task.
+///
+/// - Equal polls wait in a lobby, which keeps a *watch* at each leader. A watch is a copy of the poll that takes no
+///   task. It passes the same router and handler, so it follows leaders and splits, registers versions, and lists its
+///   worker in every shard.
+/// - A task without a poll ends the oldest watch with a *notice*. The lobby sends a poll, which returns at once, and a
+///   new watch. A lobby without polls keeps the notice, and watches only for more urgent tasks. Either answer lets the
+///   leader tell the next lobby, and so do 100 ms of silence.
+/// - Spare polls are parked at busy shards, one for each task that came from there, for 1 s. Their tasks need no
+///   notice, and keep `TaskOffer`. The leader invites the lobbies that this passes over to park a poll, too.
+/// - A lobby never recalls a visit. A poll whose answer is lost returns to the same shard, where `RecentTasks` has its
+///   task. If a split has taken the run meanwhile, `TaskReturns` requeues the task in the new shard.
+/// - After 2 s a visit continues without its poll, which is then free for other shards. A task that still comes goes to
+///   any poll of the lobby, or returns to its shard after 1 s. For each such visit, one poll stays away from that
+///   shard.
+/// - Each notice says where its shard ends, so a lobby finds a new shard without the map.
+///
+/// Rejected: One call for all queues of a node needs fewer streams, but also its own protocol for workers, versions and
+/// lost updates. A home node for each queue would limit a busy queue to one core.
 final class Lobby {
     /// How long a poll waits at a busy shard for its next task. Meanwhile it takes no task of another shard.
     static let parkedMillisecondsMax: UInt64 = 1_000

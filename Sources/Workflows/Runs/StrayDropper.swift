@@ -6,6 +6,21 @@ import RaftoralStorage
 
 /// The leader searches the store for the runs that a halving has given away, and proposes to drop them. Each read waits until the
 /// store has the last entry, so the disk sets the pace. A new leader searches again from the beginning.
+///
+/// - The whole namespace freezes, and `end_split` narrows its range on each side. The new group gets the upper half, so
+///   a shard keeps its first hash permanently.
+/// - Runs outside the range are *strays*. No entry and no call finds them, so they never change. An id or a task token
+///   of the other half gets `moved`. A log index or a run id alone gets "not found", because replicas differ in the
+///   expired runs that they still have.
+/// - Queries skip strays by an SQL function of the workflow id (`OwnedRows`). So no store is migrated.
+/// - The leader searches its store, and names the strays in `drop_strays` entries. Running ones come first. An entry
+///   reads only the runs that sums count, and the next batch of the store deletes them all.
+/// - Until its strays are gone, a shard counts too much, which never exceeds a limit. It cannot be split again before
+///   that.
+/// - A group that is recovered from before a halving narrows its range before it serves.
+///
+/// Replicas cannot delete at their own pace, as they do for a whole namespace: their sums would differ, and so would
+/// their decisions.
 final class StrayDropper: EffectJob {
     private let group: any Group
     private let machine: EngineMachine

@@ -6,6 +6,12 @@ import RaftoralRouter
 
 /// Proposes the hand-outs of waiting tasks without an entry for each. They join the commands that this node is about to send to the
 /// log, or else share an entry. None of them misses a write of the log for that.
+///
+/// - A hand-out joins a proposal of the leader that Raft has not seen yet, as a `TaskOffer` that names the task.
+///   `apply` carries it out after the command, in the namespace of its run, also if the command is refused. Without
+///   such a proposal, hand-outs share an entry.
+/// - A hand-out waits for a proposal only while the log is being written. It could not be written earlier.
+/// - The proposals of followers take no hand-outs, because a follower applies its own copy of the command.
 final class HandOutBatcher {
     /// The error is nil if the entry was applied, whether or not it has handed out the task.
     typealias Completion = (CommandError?) -> Void

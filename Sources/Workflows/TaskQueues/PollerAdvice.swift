@@ -5,7 +5,7 @@ import RaftoralEngine
 ///
 /// An SDK adds the advice of each task to its number of polls for that queue, and subtracts 1 for each empty answer. It ignores advice
 /// to grow while its rate does not rise, and it opens no poll while its slots are busy. So the leader knows only an upper bound of what
-/// it has invited (docs/internals/decisions/0043-polls.md).
+/// it has invited.
 struct PollerAdvice {
     /// A poll that has waited so long for its task advises its worker to poll less.
     static let idleMilliseconds: UInt64 = 1_000

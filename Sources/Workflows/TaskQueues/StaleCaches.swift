@@ -5,7 +5,23 @@ import RaftoralEngine
 /// gets a task or a query of a run from before, it gets an eviction task, and has to answer that.
 ///
 /// Only the leader knows who has answered. A new leader asks again, which costs the worker one more replay.
-/// docs/internals/decisions/0027-eviction-tasks.md has the reasons.
+///
+/// A worker that outlives a restore or a recovery may have cached a run with events that the cluster has lost. New
+/// events take the same ids. The SDKs on the Rust core (Python, TypeScript, .NET, Ruby) pass over ids that they have
+/// seen, even in a task with the whole history. They would complete the run with a result that does not follow from its
+/// history.
+///
+/// An eviction task is a workflow task whose history has a gap. The SDK fails it before it executes any code, and
+/// evicts the run. A worker needs no eviction task if it has completed the run's last task since the restore, or if its
+/// heartbeats show that it is younger than the leader's process. The leader distinguishes workers by
+/// `worker_instance_key`. Those of older SDKs, which send none, need distinct identities.
+///
+/// Rejected:
+///
+/// - Leave the sticky queue: It helps only SDKs that drop their cache for a whole history.
+/// - Refuse each worker's first answer: The worker has then executed local activities, from a stale state or twice. A
+///   refused answer to a query evicts nothing.
+/// - Give the runs new ids: Clients, parents and task tokens name the old ones.
 final class StaleCaches {
     private struct Key: Hashable {
         let namespace: Namespace.Number

@@ -9,6 +9,11 @@ import RaftoralTemporalMessages
 ///
 /// A task is handed out by a command of the log, so that it belongs to one worker whatever becomes of the leader. A worker that
 /// has gone meanwhile never keeps it: the task goes back at once.
+///
+/// The leader alone orders tasks. It keeps the head of each lane (a priority and a fairness key) in memory, and chooses
+/// among lanes by stride scheduling. A stored turn for each task, as in Temporal, would make the turns replicated
+/// state, and a changed weight would not reach the tasks that wait. So a new leader begins turns and rates anew, and no
+/// task of a queue with a rate is handed out eagerly.
 package final class TaskDispatcher {
     package let node: NodeContext
     package let group: any Group

@@ -3,7 +3,26 @@ import RaftoralEngine
 import RaftoralEngineMessages
 
 /// What the leader of a home knows of the use of its namespace's limits. It is not replicated: a new leader begins with another id,
-/// and changes no ceiling until all shards have reported. docs/internals/decisions/0055-shared-limits.md has the rules.
+/// and changes no ceiling until all shards have reported.
+///
+/// The rules (Tests/Models/ceilings.pml):
+///
+/// - A shard gets only what no other one uses, has or was offered, because a lost answer may have been applied.
+/// - A series of reports begins with an entry that voids earlier answers, after the shard has heard the ledger's id,
+///   because a new leader on either side knows nothing of them.
+/// - The home confirms its leadership for each report, and divides nothing before all ranges have reported all their
+///   keys, because its ledger may be old or incomplete.
+/// - A halving or a tightened limit voids the ceilings, because both halves would have them, or their sum would be too
+///   high.
+/// - A recovery voids the ceilings, and the shard starts nothing until it has compared its settings, because the lost
+///   entries may have given up a ceiling, or added a limit.
+/// - A slot that a loan moves counts at its sender until the receiver has reported it, because reports of different
+///   shards have no order.
+/// - The entry with new ceilings is no earlier than any report, because a restore must not find one slot in two shards.
+///
+/// The wait of a recovered shard is bounded. Otherwise a second group that is down would stop namespaces that never had
+/// a limit. Ceilings stand still while the home is down, and while a new leader of the home has not heard from every
+/// shard.
 final class UsageLedger {
     /// After so long without a report, the home of a namespace divides the free slots of its limits without that group.
     private static let silenceMillisecondsMax: UInt64 = 3_000

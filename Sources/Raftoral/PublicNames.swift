@@ -90,7 +90,7 @@ public typealias PayloadCodec = RaftoralRuntime.PayloadCodec
 public typealias ParentEndPolicy = RaftoralRuntime.ParentEndPolicy
 public typealias RunID = RaftoralBase.RunID
 
-// MARK: - Calls of docs/reference/wire.md
+// MARK: - Calls of proto/raftoral.proto
 
 public typealias WireMessage = RaftoralProtobuf.WireMessage
 public typealias CallKind = RaftoralClusterClient.CallKind

@@ -1,6 +1,6 @@
 """Peers that mean harm. Whatever they do: the process lives, its memory stays within bounds, and a well-behaved call on
 another connection is answered meanwhile. A metric tells the operator what happened:
-docs/reference/wire.md, "Protection from hostile callers"."""
+docs/internals/hostile-callers.md."""
 
 import gzip
 import os

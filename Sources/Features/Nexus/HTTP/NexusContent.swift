@@ -3,6 +3,18 @@ import RaftoralProtoJSON
 import RaftoralProtobuf
 
 /// A payload of Temporal's API as the body of a Nexus request or response, with the media types that Temporal uses.
+///
+/// The media type of each encoding:
+///
+/// - `json/plain`: `application/json`.
+/// - `binary/plain`: `application/octet-stream`.
+/// - `binary/null`: none, and no body.
+/// - `json/protobuf`, `binary/protobuf`: `application/json; format=protobuf` or `application/x-protobuf`, with
+///   `message-type`.
+/// - `unknown/nexus-content`: any other; the metadata `type` has it.
+/// - any other, such as that of a codec: `application/x-temporal-payload`: the whole `Payload` as protobuf.
+///
+/// `application/json` with a `charset` is read as `json/plain`.
 struct NexusContent {
     private static let wholePayload = "application/x-temporal-payload"
     private static let unknownEncoding = "unknown/nexus-content"

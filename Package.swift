@@ -147,7 +147,7 @@ let package = Package(
     name: "raftoral",
     products: [
         .library(name: "Raftoral", targets: ["Raftoral"]),
-        // Clusters in the process of a test, whose time the test advances, and replays: docs/swift/testing-workflows.md.
+        // Clusters in the process of a test, whose time the test advances, and replays: docs/swift/workflows.md#testing.
         .library(name: "RaftoralTesting", targets: ["RaftoralTesting"]),
         // Spans of swift-distributed-tracing for the steps of workflows.
         .library(name: "RaftoralTracing", targets: ["RaftoralTracing"]),
@@ -199,7 +199,7 @@ let package = Package(
         program("caller", "Examples/Caller", "Raftoral"),
         // The program of docs/swift/workflows.md.
         program("orders", "Examples/Orders", "Raftoral"),
-        // The program of docs/swift/long-running.md.
+        // The program of docs/swift/workflows.md#continue-as-new.
         program("subscription", "Examples/Subscription", "Raftoral"),
         // The program of docs/internals/simulator.md.
         program("transfers", "Examples/Transfers", "Simulator"),

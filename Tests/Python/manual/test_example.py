@@ -1,4 +1,4 @@
-"""The programs of docs/swift/embedding.md, docs/swift/embedding.md and docs/swift/workflows.md."""
+"""The programs of docs/swift/embedding.md and docs/swift/workflows.md."""
 
 import re
 import subprocess

@@ -1,16 +1,16 @@
-"""docs/reference/commands.md and the program's own help have the same commands, flags and defaults."""
+"""The help describes each flag, docs/reference/commands.md lists each command, and documents show only what the help has."""
 
 import functools
 import re
 
 import pytest
 
+from command_line.help_texts import commands
 from manual.documents import DOCUMENTS, lines_of_blocks
 from support.nodes import Processes
 from support.reference_data import REPOSITORY
 
 PAGE = (REPOSITORY / "docs/reference/commands.md").read_text()
-COMMON = "Flags of all client commands"
 
 
 @pytest.fixture(scope="module")
@@ -27,53 +27,37 @@ def help_of(program, tmp_path_factory):
     return read
 
 
-def documented(heading: str) -> dict[str, str]:
-    """The flags of a section's table, each with its default."""
-    section = re.search(rf"^##+ {re.escape(heading)}\n(.*?)(?=^#|\Z)", PAGE, re.MULTILINE | re.DOTALL)
+def rows(heading: str) -> list[list[list[str]]]:
+    """For each row of a section's table, the words in backticks of each cell."""
+    section = re.search(rf"^#+ {re.escape(heading)}\n(.*?)(?=^#|\Z)", PAGE, re.MULTILINE | re.DOTALL)
     assert section, f"docs/reference/commands.md has no section '{heading}'"
-    rows = re.findall(r"^\| (`-.*?`) \| (.*?) ?\| .* \|$", section[1], re.MULTILINE)
-    return {flag: default for flags, default in rows for flag in re.findall(r"`(-[^`]+)`", flags)}
+    return [[re.findall(r"`([^`]+)`", cell) for cell in row.split("|")] for row in re.findall(r"^\| (`.*)", section[1], re.MULTILINE)]
 
 
-def helped(text: str) -> dict[str, str]:
-    """The flags that the program's help lists, each with its default."""
-    flags = {}
-    options = re.sub(r"\n {20,}", " ", text.partition("USAGE:")[2])
-    for names, rest in re.findall(r"^  (-[\w-]+(?:(?:, |/)-[\w-]+)*)(.*)$", options, re.MULTILINE):
-        default = re.search(r"[( ]default:\s+([^;)]+)", rest)
-        for name in re.split(", |/", names):
-            assert name not in flags, f"{name} is declared twice"
-            flags[name] = default[1].strip() if default else flags.get(name, "")
-    return flags
+def test_the_page_lists_each_command(help_of):
+    listed = set()
+    for names, subcommands, *_ in rows("Commands and settings"):
+        listed |= {(name, subcommand) for name in names for subcommand in subcommands} or {(name,) for name in names}
+    assert listed == commands(help_of).keys()
 
 
-def commands(help_of, path: tuple[str, ...] = ()) -> dict[tuple[str, ...], dict[str, str]]:
-    """Every command without subcommands, with its flags."""
-    out = help_of(path)
-    subcommands = re.findall(r"^  ([a-z][a-z-]*)[ ,]", out.partition("SUBCOMMANDS:")[2], re.MULTILINE)
-    if not subcommands:
-        return {path: helped(out)}
-    return {command: flags for name in subcommands for command, flags in commands(help_of, (*path, name)).items()}
-
-
-def test_the_page_has_each_flag_of_each_command(help_of):
+def test_the_help_describes_each_flag_of_each_command(help_of):
     found = commands(help_of)
-    assert found.pop(("server", "start-dev")) == found[("dev",)]
-    headings = {" ".join(("raftoral", *command)) for command in found}
-    assert headings == set(re.findall(r"^##+ (raftoral .*)$", PAGE, re.MULTILINE))
+    assert found[("server", "start-dev")] == found[("dev",)]
     for command, flags in found.items():
-        shown = documented(" ".join(("raftoral", *command)))
-        if command == ("standby", "follow"):
-            lacking = re.search(r"It takes the flags of \[`serve`\]\S+ except ([^.]+)", PAGE)[1] + "`-b` `-p` `-n`"
-            shown |= {flag: default for flag, default in documented("raftoral serve").items() if f"`{flag}`" not in lacking}
-        elif "--token-file" in flags and "--token-file" not in shown:
-            shown = documented(COMMON) | shown
-        if command[0] == "archive":
-            shown = documented("Flags of all archive commands") | shown
-        expected = {flag: default for flag, default in flags.items() if flag not in ("-h", "--help")}
-        assert shown.keys() == expected.keys(), command
-        for flag, default in expected.items():
-            assert default in shown[flag], f"{command}: the default of {flag} is {default}"
+        assert [flag for flag, description in flags.items() if not re.match(r"[^(]+\w", description)] == [], command
+
+
+def test_the_page_lists_the_flags_that_all_client_commands_have(help_of):
+    # `standby promote` calls standbys and no cluster.
+    clients = [flags for command, flags in commands(help_of).items() if "--token-file" in flags and command != ("standby", "promote")]
+    common = {flag for flag in set.intersection(*map(set, clients)) if flag.startswith("--")} - {"--help"}
+    assert {flag for flags, *_ in rows("Flags of all client commands") for flag in flags} == common
+
+
+def test_the_page_names_no_flag_that_the_help_lacks(help_of):
+    known = {flag for flags in commands(help_of).values() for flag in flags}
+    assert set(re.findall(r"(?<![\w-])--[a-z][a-z-]*", PAGE)) - known == set()
 
 
 def shown_commands():

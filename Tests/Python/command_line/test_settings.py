@@ -1,4 +1,4 @@
-"""Flags from the environment and from a file (docs/reference/settings.md), `token create` and `ui`."""
+"""Flags from the environment and from a file (docs/reference/commands.md#settings), `token create` and `ui`."""
 
 import codecs
 import hashlib

@@ -8,6 +8,7 @@ import sys
 
 import pytest
 
+from command_line.help_texts import commands
 from support.nodes import PATIENCE, free_port
 from support.reference_data import REPOSITORY
 from tooling.make import make
@@ -67,11 +68,9 @@ def test_each_line_of_the_configuration_file_is_a_setting(packages, processes):
 def test_the_manual_page_and_the_completions_know_the_commands(packages):
     share = packages / "root/usr/share"
     page = gzip.decompress((share / "man/man1/raftoral.1.gz").read_bytes()).decode().replace("\\&", "").replace("\\-", "-")
-    reference = (REPOSITORY / "docs/reference/commands.md").read_text()
-    for heading in re.findall(r"^##+ (raftoral .*)$", reference, re.MULTILINE):
-        assert f"\n.SS {heading}" in page
-    for flag in re.findall(r"^\| `(--[a-z-]+)`", reference, re.MULTILINE):
-        assert flag in page
+    for command, flags in commands(lambda path: output(packages / "root/usr/bin/raftoral", *path, "--help")).items():
+        assert f"\n.SS raftoral {' '.join(command)}" in page
+        assert [flag for flag in flags if flag.startswith("--") and flag not in page and flag != "--help"] == []
     complete = "COMP_WORDS=(raftoral token cr) COMP_CWORD=2; _raftoral raftoral cr token; echo $COMPREPLY"
     assert output("bash", "-c", f". {share}/bash-completion/completions/raftoral; {complete}") == "create\n"
     for file in ("zsh/vendor-completions/_raftoral", "fish/vendor_completions.d/raftoral.fish"):

@@ -10,7 +10,9 @@ from support.reference_data import REPOSITORY
 
 # Not written out, because check_docs.py looks for names of pages in this file, too.
 PAGES = "docs"
+BUDGET = "scripts/checks/word_budget.txt"
 SOUND = {
+    BUDGET: "100\n",
     "README.md": f"# Program\n[manual]({PAGES}/manual.md), [part]({PAGES}/manual.md#a-part-of-it-and-more), [why]({PAGES}/internals/)\n",
     f"{PAGES}/manual.md": (
         "# Manual\n\n## A part of `it`, and more\n"
@@ -57,6 +59,8 @@ PLANTED = {
     "a hidden name without a figure": (f"{PAGES}/manual.md", "8<", "some<", "no number stands before fileCountMax"),
     "a constant that users see": (f"{PAGES}/manual.md", "<!-- fileByteCount -->", " (`fileByteCount`)", "is an internal name"),
     "a retired term on two lines": (f"{PAGES}/manual.md", "the page cache", "the\npage", "manual.md:15: 'the page' is a retired"),
+    "more words than the budget": (f"{PAGES}/internals/README.md", "See", "See " * 100, "exceeds its budget"),
+    "a budget far above the manual": (BUDGET, "100", "5000", "below its budget: run scripts/check-docs.sh --write"),
     "a private word": (f"{PAGES}/manual.md", "`whom`", "whom", f"{PAGES}/manual.md:14: 'whom'"),
 }
 
@@ -96,3 +100,15 @@ def test_programs_are_written_into_documents(documents: pathlib.Path) -> None:
     assert check(documents)[0] == 1
     assert check(documents, "--write") == (0, "")
     assert "import Logging" in (documents / f"{PAGES}/manual.md").read_text()
+
+
+def test_the_budget_follows_the_manual_only_downward(documents: pathlib.Path) -> None:
+    (documents / BUDGET).write_text("5000\n")
+    assert check(documents, "--write") == (0, "")
+    lowered = int((documents / BUDGET).read_text())
+    assert 1_500 < lowered < 1_600
+    with (documents / f"{PAGES}/manual.md").open("a") as page:
+        page.write("word " * 1_501)
+    code, errors = check(documents, "--write")
+    assert code == 1 and "exceeds its budget by 1 words" in errors
+    assert int((documents / BUDGET).read_text()) == lowered

@@ -1,0 +1,28 @@
+@_spi(Injected) import RaftoralEngine
+import XCTest
+
+@testable import RaftoralSimulator
+
+/// One group is the oracle for shards, on bare engines: some seeds, always the same.
+final class OracleTests: XCTestCase {
+    private func findings(seed: UInt64, delaysMessages: Bool, bugs: EngineInjectedBugs = .init()) -> [String] {
+        compareShards(oraclePlan(seed: seed), seed: seed, delaysMessages: delaysMessages, bugs: bugs).findings
+            .map { "\($0.rule): \($0.detail)" }
+    }
+
+    func test_shardsGiveTheOutcomeOfOneGroup() {
+        for seed in UInt64(1)...5 { XCTAssertEqual(findings(seed: seed, delaysMessages: false), [], "seed \(seed)") }
+    }
+
+    func test_aRemoteMessageThatIsDeliveredLocallyIsADifference() {
+        var bugs = EngineInjectedBugs()
+        bugs.deliversRemoteLocally = true
+        XCTAssert(findings(seed: 1, delaysMessages: false, bugs: bugs).contains { $0.hasPrefix("Shards") })
+    }
+
+    func test_aRepeatedMessageThatActsAgainBreaksARule() {
+        var bugs = EngineInjectedBugs()
+        bugs.forgetsAnswers = true
+        XCTAssert(findings(seed: 4, delaysMessages: true, bugs: bugs).contains { $0.contains("arrives once") })
+    }
+}

@@ -81,7 +81,8 @@ package struct QueueDescription {
             }
             return queue.identities.ordered { $0.key < $1.key }.map { identity, poll in
                 Temporal.PollerInfo(
-                    lastAccessTime: .init(milliseconds: milliseconds - Int64((now - poll.time) / 1_000_000)),
+                    // A poll may have arrived while the store counted the backlog.
+                    lastAccessTime: .init(milliseconds: milliseconds - Int64((now - min(now, poll.time)) / 1_000_000)),
                     identity: identity.text, ratePerSecond: ratePerSecond, workerVersionCapabilities: poll.capabilities,
                     deploymentOptions: options)
             }

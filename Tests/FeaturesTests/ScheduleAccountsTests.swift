@@ -153,7 +153,7 @@ final class ScheduleAccountsTests: XCTestCase {
             try bench.create("@every 10s", .allowAll)
             let backfill = Temporal.BackfillRequest(startTime: .init(seconds: 100), endTime: .init(seconds: 110))
             bench.patch(.init(triggerImmediately: .init(), backfillRequest: [backfill]))
-            XCTAssertEqual(bench.engine.pauseRestoredSchedules(), 1)
+            XCTAssertEqual(Schedules.pauseRestored(in: bench.engine), 1)
             bench.leap(to: 2_001)
             bench.patch(.init(triggerImmediately: .init()))
             bench.pass(to: 2_005)

@@ -97,11 +97,11 @@ extension ScheduleProgress {
     }
 }
 
-extension ExecutionMachine {
+extension Schedules {
     /// Pauses the schedules of a backup, with their triggers and backfills, and returns how many it has paused. It is no entry of the
     /// log, so only the first state of a new cluster may be changed so.
-    package func pauseRestoredSchedules() -> Int {
-        guard let schedules = scheduler as? Schedules else { return 0 }
+    package static func pauseRestored(in engine: ExecutionMachine) -> Int {
+        guard let schedules = engine.scheduler as? Schedules else { return 0 }
         let acting = schedules.schedules {
             !$0.progress.state.paused || !$0.progress.backfills.isEmpty
                 || $0.progress.buffer.contains(where: \.isManual)
@@ -111,10 +111,10 @@ extension ExecutionMachine {
             var progress = schedule.progress
             let notes = ScheduleTrouble.restoreNotes + (progress.state.notes.isEmpty ? "" : "; " + progress.state.notes)
             // The pause begins with the backup, because the old cluster may have acted on later times.
-            progress.pause(String(decoding: notes.utf8.prefix(900), as: UTF8.self), at: newestMilliseconds, .newest)
+            progress.pause(String(decoding: notes.utf8.prefix(900), as: UTF8.self), at: engine.newestMilliseconds, .newest)
             for place in progress.buffer.indices { progress.buffer[place].isRestored = true }
             for place in progress.backfills.indices { progress.backfills[place].isRestored = true }
-            progress.settle(at: newestMilliseconds, .newest)
+            progress.settle(at: engine.newestMilliseconds, .newest)
             schedule.progress = progress
             schedules.save(schedule)
         }

@@ -38,18 +38,21 @@ extension ActivityCommand {
             if id != nil, type != nil { throw UsageError("Give an activity id or --type, not both.") }
         }
 
-        func send<Request: MethodRequest>(_ outcome: String, _ client: ClusterClient, _ request: (Match) -> Request)
-            async throws(ClientFailure)
-        {
+        /// - Parameter together: changes all matches by one call, or none. It returns false if it does not apply.
+        func send<Request: MethodRequest>(
+            _ outcome: String, _ client: ClusterClient, _ request: (Match) -> Request,
+            together: ([Match]) async throws(ClientFailure) -> Bool = { _ in false }
+        ) async throws(ClientFailure) {
             if workflow.isEmpty, let id {
                 try await client.write(request(try await standalone(id, client)))
                 return client.report(["activityID": id], "activity \(id) \(outcome)")
             }
             let matches = try await pending(client)
+            let isDone = matches.count > 1 ? try await together(matches) : false
             var changed: [String] = []
             for match in matches {
                 do throws(ClientFailure) {
-                    try await client.write(request(match))
+                    if !isDone { try await client.write(request(match)) }
                 } catch {
                     guard error.exit == .notFound, matches.count > 1 else { throw error }
                     Console.error("! activity \(match.id) has already ended".escapingControls())
@@ -169,6 +172,21 @@ extension ActivityCommand {
                     namespace: target.scope.name, workflowID: target.workflow, activityID: $0.id, runID: $0.runID,
                     identity: "raftoral", activityOptions: restoreOptions ? nil : settings.values(keeping: $0.priority),
                     updateMask: settings.mask, restoreOriginal: restoreOptions, requestID: UUID().uuidString)
+            } together: { (matches) async throws(ClientFailure) -> Bool in
+                // The new options may fit some of the activities, and not the others.
+                let values = matches.map { settings.values(keeping: $0.priority) }
+                let mask = settings.mask.map { Temporal.FieldMask(paths: $0.paths.filter { $0 != "priority" }) }
+                let areAlike = values.allSatisfy { $0 == values[0] }
+                guard areAlike || mask?.paths.isEmpty == false else { return false }
+                try await client.write(
+                    Temporal.UpdateActivityOptionsRequest(
+                        namespace: target.scope.name,
+                        execution: .init(workflowID: target.workflow, runID: matches[0].runID),
+                        identity: "raftoral", activityOptions: restoreOptions ? nil : values[0],
+                        updateMask: areAlike ? settings.mask : mask, restoreOriginal: restoreOptions,
+                        activity: .type(matches[0].type)))
+                // Each gets its own priority afterwards, which none can refuse.
+                return areAlike
             }
         }
     }

@@ -167,6 +167,13 @@ def test_only_the_selected_activities_change(shop):
     assert pending("maximumAttempts") == [0, 0]
 
 
+def test_options_that_one_activity_of_a_type_refuses_change_none(shop):
+    player = shop.player("letters")
+    player.run(*(player.schedule(name, retry_policy={"maximum_interval": {"seconds": most}}) for name, most in {"a": 500, "b": 2}.items()))
+    shop("activity update --workflow letters --type Pack --retry-interval 10s", code=1)
+    assert [one.activity_options.retry_policy.initial_interval.seconds for one in player.describe().pending_activities] == [1, 1]
+
+
 @pytest.mark.parametrize(
     ("line", "words"),
     [

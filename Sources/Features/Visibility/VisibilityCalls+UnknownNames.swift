@@ -34,6 +34,10 @@ extension VisibilityCalls {
         completion: @escaping (FilterSyntax) -> Void
     ) {
         guard let filter = filter(query, call) else { return }
+        guard !filter.isGroupedByStatus else {
+            let reason = "GROUP BY is for counts, and selects nothing: give the job a condition"
+            return call.fail(.invalidArgument, FilterProblem(reason: reason).message)
+        }
         func decide(_ unknown: [String]) {
             guard let name = unknown.first else { return completion(filter) }
             let reason =

@@ -88,6 +88,12 @@ def test_a_name_is_known_if_one_run_of_any_shard_has_it(shop):
             assert run_job(shop.player, letter, visibility_query=query, deletion_operation={}) == ("COMPLETED", 1, 1, 0)
 
 
+def test_a_job_refuses_a_filter_that_only_groups(shop):
+    shop.start(0)
+    refusal = start_job(shop.player, "job", visibility_query="GROUP BY ExecutionStatus", **TERMINATE)
+    assert isinstance(refusal, Refusal) and "GROUP BY is for counts" in refusal.message
+
+
 def test_lists_warn_of_a_name_that_no_run_has(shop):
     shop.start(0, **PAID)
     for words in ("workflow list", "workflow count", "activity list", "activity count", "operation list"):

@@ -112,7 +112,9 @@ extension WorkflowCommands {
             guard isRepair else { return failure }
             if plan.needsRepeats, !repair.allowRepeats {
                 let advice = failure.adding("To accept all of that, add --allow-repeats.")
-                guard repair.step.isEmpty else { return advice }
+                guard repair.step.isEmpty, plan.changes.contains(where: { $0.effect == "forgotten" }) else {
+                    return advice
+                }
                 return advice.adding(
                     "If the later steps are other branches, and no compensations, preview --step NAME.")
             }

@@ -151,8 +151,9 @@ extension ActivityPart {
             throw .invalid(
                 "the open activities of the workflow would take more than \(Execution.openByteCountMax) bytes")
         }
-        modify(index) { [isCounted = change.rules.boundsState] in
+        modify(index) { [isCounted = change.rules.boundsState, isNoted = change.rules.resumesSteps] in
             $0.attributes = attributes
+            $0.hasChangedOptions = isNoted
             if isCounted { $0.optionByteCount = Int64(attributes.optionByteCount) }
         }
         let activity = self[index]

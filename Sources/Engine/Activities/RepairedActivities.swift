@@ -1,8 +1,8 @@
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
-// A repair gives an activity what its next attempt would have got. The history has no heartbeat details, so the run keeps those of
-// its failed activities.
+// A repair gives an activity what its next attempt would have got. The history has neither heartbeat details nor the options that
+// an operator has changed, so the run keeps those of its failed activities.
 extension ActivityPart {
     /// What a run knows of the heartbeat details of an activity that has not completed.
     package enum Progress {
@@ -16,12 +16,16 @@ extension ActivityPart {
     /// Heartbeat details that a run keeps for a repair, besides those of its last failed activity. The oldest are dropped first.
     static let failedDetailsByteCountMax = 1 << 20
 
-    var failedByteCount: Int { run.state.failedActivities.reduce(0) { $0 + 32 + $1.heartbeatDetails.count } }
+    var failedByteCount: Int {
+        run.state.failedActivities.reduce(0) {
+            $0 + 32 + $1.heartbeatDetails.count + ($1.changedAttributes.map { 200 + $0.optionByteCount } ?? 0)
+        }
+    }
 
     func rememberFailure(of activity: PendingActivity, _ change: borrowing Change) {
         guard change.rules.resumesSteps else { return }
         if run.state.failedActivitiesEventID == 0 { run.state.failedActivitiesEventID = run.history.nextEventID }
-        guard !activity.heartbeatDetails.isEmpty else { return }
+        guard !activity.heartbeatDetails.isEmpty || activity.hasChangedOptions else { return }
         if run.state.failedActivities.count >= Self.failedActivityCountMax {
             run.state.failedActivities.removeFirst()
             run.state.failedActivitiesEventID = run.history.nextEventID
@@ -31,8 +35,7 @@ extension ActivityPart {
             byteCount += run.state.failedActivities[index].heartbeatDetails.count
             if byteCount > Self.failedDetailsByteCountMax { run.state.failedActivities[index].heartbeatDetails = [] }
         }
-        run.state.failedActivities.append(
-            FailedActivity(scheduledEventID: activity.scheduledEventID, heartbeatDetails: activity.heartbeatDetails))
+        run.state.failedActivities.append(FailedActivity(activity))
     }
 
     /// No repair follows such an end.
@@ -48,7 +51,7 @@ extension ActivityPart {
     /// - Parameter endID: the event that has ended the activity.
     package func progress(ofFailed scheduledID: Int64, endID: Int64) -> Progress {
         if let failed = run.state.failedActivities.last(where: { $0.scheduledEventID == scheduledID }) {
-            return failed.heartbeatDetails.isEmpty ? .lost : .kept
+            return failed.hadNoDetails ? .nothing : failed.heartbeatDetails.isEmpty ? .lost : .kept
         }
         let firstID = run.state.failedActivitiesEventID
         return firstID > 0 && endID >= firstID ? .nothing : .unknown
@@ -56,11 +59,18 @@ extension ActivityPart {
 
     /// - Parameter pointID: the new run has the events before this one.
     func pass(toRepair next: inout ExecutionState, _ repair: Repair, before pointID: Int64) {
-        var details: [Int64: [UInt8]] = [:]
-        for failed in run.state.failedActivities { details[failed.scheduledEventID] = failed.heartbeatDetails }
-        for activity in unfinished { details[activity.scheduledEventID] = activity.heartbeatDetails }
+        var kept: [Int64: FailedActivity] = [:]
+        for failed in run.state.failedActivities + unfinished.map(FailedActivity.init) {
+            kept[failed.scheduledEventID] = failed
+        }
         for index in next.activities.indices {
-            next.activities[index].heartbeatDetails = details[next.activities[index].scheduledEventID] ?? []
+            let old = kept[next.activities[index].scheduledEventID]
+            next.activities[index].heartbeatDetails = old?.heartbeatDetails ?? []
+            if let attributes = old?.changedAttributes {
+                next.activities[index].attributes = attributes
+                next.activities[index].optionByteCount = Int64(attributes.optionByteCount)
+                next.activities[index].hasChangedOptions = true
+            }
             next.activities[index].isHeld = repair.holdsActivities
         }
         next.holdsRepairedActivities = repair.holdsActivities
@@ -105,5 +115,14 @@ extension ActivityPart {
                     latestCancelRequestedEventID: activity.cancelRequestedEventID,
                     scheduledEventID: activity.scheduledEventID, identity: ExecutionMachine.identity), change)
         }
+    }
+}
+
+extension FailedActivity {
+    fileprivate init(_ activity: PendingActivity) {
+        self.init(
+            scheduledEventID: activity.scheduledEventID, heartbeatDetails: activity.heartbeatDetails,
+            hadNoDetails: activity.heartbeatDetails.isEmpty,
+            changedAttributes: activity.hasChangedOptions ? activity.attributes : nil)
     }
 }

@@ -45,7 +45,7 @@ package struct Deliveries {
             {
                 continue
             }
-            if mustWait(message, of: sender) || waitsForRelease(message, of: sender) {
+            if mustWait(message, of: sender, at: change.now) || waitsForRelease(message, of: sender) {
                 reached("a message waits for a held run, a protected task or limits")
                 engine.update(sender, &change) { $0.outbox.postpone($1) }
                 continue
@@ -65,17 +65,21 @@ package struct Deliveries {
         }
     }
 
-    private func mustWait(_ message: OutgoingMessage, of sender: Execution) -> Bool {
+    private func mustWait(_ message: OutgoingMessage, of sender: Execution, at now: Int64) -> Bool {
         if case .startChild = message.content { return engine.scope.awaitsLimits }
         guard case .signal(let signal) = message.content else { return false }
-        return mustWait(signal, of: sender.asSender(of: message))
+        return mustWait(signal, of: sender.asSender(of: message), sender.reset.awaitedFamily, at: now)
     }
 
-    /// A signal waits for the end of a protected task.
-    func mustWait(_ signal: Temporal.SignalExternalWorkflowExecutionCommandAttributes, of sender: ParentExecution)
-        -> Bool
-    {
-        receiver(signal.execution, childOnly: signal.childWorkflowOnly, of: sender)?.workflowTask.isProtected == true
+    /// A signal waits for the end of a protected task, and for the rest of the repair that has reset its sender.
+    func mustWait(
+        _ signal: Temporal.SignalExternalWorkflowExecutionCommandAttributes, of sender: ParentExecution,
+        _ family: AwaitedFamily?, at now: Int64
+    ) -> Bool {
+        guard let receiver = receiver(signal.execution, childOnly: signal.childWorkflowOnly, of: sender) else {
+            return false
+        }
+        return receiver.workflowTask.isProtected || family?.awaits(receiver, at: now) == true
     }
 
     /// Below level 7: the workflow id of a child that waits until an entry says which run the id had last.
@@ -188,8 +192,13 @@ package struct Deliveries {
         _ execution: Temporal.WorkflowExecution?, childOnly: Bool, of sender: ParentExecution
     ) -> Execution? {
         guard let execution, !engine.rules.isSame(execution.workflowID, sender.execution.workflowID) else { return nil }
-        guard childOnly else { return engine.lookUp(workflowID: execution.workflowID, runID: execution.runID) }
-        return current(execution).flatMap { isParent(sender, of: $0) ? $0 : nil }
+        if childOnly { return current(execution).flatMap { isParent(sender, of: $0) ? $0 : nil } }
+        if !execution.runID.isEmpty, let newest = engine.lookUp(workflowID: execution.workflowID),
+            newest.reset.continues(runID: execution.runID)
+        {
+            return newest
+        }
+        return engine.lookUp(workflowID: execution.workflowID, runID: execution.runID)
     }
 
     func deliver(

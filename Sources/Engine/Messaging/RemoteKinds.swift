@@ -51,7 +51,8 @@ extension Deliveries {
         switch remote.message.content {
         case .startChild(let child): return engine.scope.awaitsLimits ? nil : start(child, remote, &change)
         case .signal(let signal):
-            return mustWait(signal, of: remote.sender) ? nil : deliver(signal, from: remote.sender, &change)
+            if mustWait(signal, of: remote.sender, remote.awaitedFamily, at: change.now) { return nil }
+            return deliver(signal, from: remote.sender, &change)
         case .cancel(let cancel): return deliver(cancel, from: remote.sender, &change)
         case .childEnd(let end): return deliver(end, remote, &change)
         case .parentClosed(let closed): deliver(closed, from: remote.sender, &change)

@@ -18,6 +18,9 @@ package struct PausePart: RunPart {
     /// Nil unless the run is paused.
     package var current: WorkflowPause? { run.isPaused ? run.state.pauses.last : nil }
 
+    /// The run is paused, or was when it ended.
+    package var isUnfinished: Bool { run.state.pauses.last?.isOver == false }
+
     func begin(
         _ request: Temporal.PauseWorkflowExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {

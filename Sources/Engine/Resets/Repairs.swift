@@ -25,6 +25,18 @@ extension Repair {
 }
 
 extension ResetPart {
+    /// For this long the signals of a repaired child wait for the ended runs of its tree, which the same repair may yet reopen.
+    static let awaitedFamilyMilliseconds: Int64 = 60_000
+
+    /// Nil unless a repair has reset this run before its parent.
+    var awaitedFamily: AwaitedFamily? {
+        let time = run.state.awaitsFamilyMilliseconds
+        return time == 0 ? nil : AwaitedFamily(rootWorkflowID: run.root.workflowID, milliseconds: time)
+    }
+
+    /// Whether repairs have made this run from that one. Its children and activities may still use that id.
+    func continues(runID: String) -> Bool { run.state.origins.contains { $0.runID == runID } }
+
     /// The run id that the attempts of this activity see.
     func origin(ofEvent eventID: Int64) -> String {
         run.state.origins.first { eventID < $0.end }?.runID ?? run.state.runID
@@ -32,11 +44,21 @@ extension ResetPart {
 
     /// The steps that the new run takes over continue as their next attempts would have.
     func passSteps(to next: inout ExecutionState, _ repair: Repair, before pointID: Int64) {
+        if repair.precedesParent {
+            next.awaitsFamilyMilliseconds = next.startedMilliseconds.saturatingSum(Self.awaitedFamilyMilliseconds)
+        }
         run.activities.pass(toRepair: &next, repair, before: pointID)
         next.origins = run.state.origins.continued(by: run.state.runID, upTo: pointID)
         guard let function = run.state.function else { return }
         next.function?.keyOrigins = function.keyOrigins.continued(
             by: function.hasUniqueKeys ? run.state.runID : run.id.description, upTo: Int64(repair.keptKeyCount))
+    }
+}
+
+extension AwaitedFamily {
+    func awaits(_ run: Execution, at now: Int64) -> Bool {
+        now < milliseconds && [.failed, .terminated, .timedOut].contains(run.state.status)
+            && run.root.workflowID.isExactly(rootWorkflowID)
     }
 }
 

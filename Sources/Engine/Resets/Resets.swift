@@ -247,7 +247,7 @@ struct Resets {
 extension Execution { package var reset: ResetPart { ResetPart(run: self) } }
 
 /// The reset points of a run, and what a reset does to the old run and to the new one.
-/// - State: `resetPoints`, `buildPlace`, `origins`.
+/// - State: `resetPoints`, `buildPlace`, `origins`, `awaitsFamilyMilliseconds`.
 package struct ResetPart: RunPart {
     package let run: Execution
 

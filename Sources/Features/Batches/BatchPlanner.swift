@@ -74,7 +74,7 @@ struct BatchPlanner {
         var request = Temporal.ResetWorkflowExecutionRequest(
             reason: job.request.reason, requestID: "batch/\(name)",
             identity: job.request.operation?.identity ?? "")
-        var planner = RepairPlanner(search, job.variant?.options ?? RepairOptions(), request: request)
+        var planner = RepairPlanner(search, job.repairOptions ?? RepairOptions(), request: request)
         guard try planner.result(for: run) == nil else { return [Step()] }
         let repair = try planner.plan(run)
         guard planner.relatives.questions.isEmpty else {

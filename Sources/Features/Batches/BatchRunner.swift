@@ -52,7 +52,7 @@ private final class BatchRunner {
     private let namespace: String
     /// Who has started the job. Its steps act in that name.
     private let principal: [UInt8]
-    private let variant: BatchVariant?
+    private let repairOptions: RepairOptions?
     private var steps: ArraySlice<Step> = []
     /// Where the next page begins. Nil: at the progress of the job.
     private var next: BatchJob?
@@ -73,7 +73,7 @@ private final class BatchRunner {
     private var allowed: (count: Double, at: Nanoseconds)
 
     init(_ workflows: Workflows, for job: BatchJob, in namespace: String) {
-        (principal, variant) = (job.principal, job.variant)
+        (principal, repairOptions) = (job.principal, job.repairOptions)
         (self.workflows, self.namespace, allowed) = (workflows, namespace, (1, workflows.node.clock.now))
     }
 
@@ -177,12 +177,12 @@ private final class BatchRunner {
             ResetProposal(reset.request, repair: reset.repair, in: namespace, for: call, workflows, completion: finish)
                 .begin()
         }
-        guard let variant, variant.repairs, reset.repair == nil, let run = reset.request.workflowExecution else {
+        guard let repairOptions, reset.repair == nil, let run = reset.request.workflowExecution else {
             return complete(reset, for: call)
         }
         // The plan needs other shards. Their resets are no steps of this group, but their request id keeps them from repeating.
         let session = RepairSession(
-            workflows: workflows, namespace: namespace, call: call, options: variant.options,
+            workflows: workflows, namespace: namespace, call: call, options: repairOptions,
             request: reset.request)
         session.plan(run.workflowID, run: run.runID) { [principal] outcome in
             guard let outcome else { return call.fail(.notFound, "there is no workflow '\(run.workflowID)'") }

@@ -10,6 +10,8 @@ struct RepairOptions: Sendable {
 
     /// Consent to all risks.
     var allowsRepeats = false
+    /// When a batch job got that consent. It does not cover a timer that has become due since.
+    var consentMilliseconds = Int64.max
     /// The workflow code begins the failed steps again, and chooses their arguments and options.
     var decidesAgain = false
     /// Names of steps, or ids of their first events.
@@ -50,3 +52,13 @@ extension PlanBatchRepairRequest: RepairChoices {}
 extension StartBatchRepairRequest: RepairChoices {}
 extension ExamineRelativeRequest: RepairChoices {}
 extension BatchVariant: RepairChoices {}
+
+extension BatchJob {
+    /// Nil unless the job repairs.
+    var repairOptions: RepairOptions? {
+        guard let variant, variant.repairs else { return nil }
+        var options = variant.options
+        options.consentMilliseconds = part?.homeMilliseconds ?? startedMilliseconds
+        return options
+    }
+}

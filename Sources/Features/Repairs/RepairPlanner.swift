@@ -77,6 +77,10 @@ struct RepairPlanner {
             repair.plan.obstacle = (error as? RepairObstacle)?.text ?? "The run cannot be read: \(error)."
         }
         if level == 0, repair.plan.obstacle.isEmpty { repair.plan.decide(allowsRepeats: options.allowsRepeats) }
+        if level == 0, repair.resets.contains(where: { $0.repair?.dueMilliseconds ?? 0 > options.consentMilliseconds })
+        {
+            repair.plan.obstacle = "A timer has become due since the job was started. Preview the repair again."
+        }
         if level == 0, !relatives.questions.isEmpty { repair.plan.obstacle = RemoteRelatives.obstacle }
         if !repair.plan.obstacle.isEmpty { repair.resets = [] }
         return repair
@@ -174,7 +178,8 @@ struct RepairPlanner {
             retriedEventIDs: point.retried.filter { $0 < cut.eventID }.ordered(), keptEventIDs: point.kept.ordered(),
             wasRunning: run.isRunning, wasCancelRequested: run.state.isCancelRequested, blankedEventIDs: cut.blankedIDs,
             keptKeyCount: run.isSwiftWorkflow ? point.keptKeyCount(steps, own) : 0,
-            holdsActivities: isInDoubt && !run.isSwiftWorkflow)
+            holdsActivities: isInDoubt && !run.isSwiftWorkflow, precedesParent: level > 0,
+            dueMilliseconds: difference.dueMilliseconds)
         repair.resets.append(reset)
     }
 

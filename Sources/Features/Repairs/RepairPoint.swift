@@ -92,7 +92,10 @@ extension RepairPoint {
             var point = Self(
                 reason: .stop, eventID: history.count, faultID: history.count,
                 summary: "Continue from where the workflow was stopped.")
-            point.retry([], named: named, cause: nil, steps, options)
+            // The code has not seen these failures, so it cannot have handled them.
+            let seenID = run.isSwiftWorkflow ? .max : steps.timeline.tasks.last?.eventID ?? 0
+            let unseen = steps.all.filter { $0.hasFailed && $0.endID > seenID && !options.names($0) }
+            point.retry(unseen.filter { $0.kind != .localActivity }, named: named, cause: nil, steps, options)
             return point
         default:
             guard let replayError = run.isSwiftWorkflow ? nil : run.trouble.replayError else {

@@ -150,7 +150,8 @@ private final class HalfwayCall: ServiceCall {
     /// Callers repeat an unavailable call by themselves.
     func fail(_ status: GRPCStatus) {
         guard status.code != .unavailable else { return call.fail(status) }
-        let text = "the repair has stopped halfway, and some child workflows are running again: \(status.message). "
+        let cause = status.message.dropLast(status.message.hasSuffix(".") ? 1 : 0)
+        let text = "the repair has stopped halfway, and some child workflows are running again: \(cause). "
         call.fail(status.code == .resourceExhausted ? status.code : .failedPrecondition, text + "Repeat it to continue")
     }
 }

@@ -7,6 +7,8 @@ struct RunDifference {
     private(set) var plan: RepairPlan
     /// The new run lacks a step that the code had begun, and that is not retried.
     private(set) var forgetsSteps = false
+    /// The latest deadline among the timers that are due; 0 if none is.
+    private(set) var dueMilliseconds: Int64 = 0
     /// No consent makes this safe.
     private(set) var obstacle: RepairObstacle?
     private let point: RepairPoint
@@ -34,7 +36,9 @@ struct RunDifference {
         for timer in steps.timeline.timers { compare(timer, at: milliseconds) }
         compareMessages(steps.timeline)
         if !run.isSwiftWorkflow { checkOrderOfMessages(steps.timeline) }
+        compareTasks(steps)
         compareStart(of: run, steps)
+        compareSettings(of: run)
     }
 
     /// An ordinary reset does what the operator has asked for, so its risks are warnings.
@@ -96,7 +100,10 @@ struct RunDifference {
         let isOpen = !step.hasEnded || point.reason == .choice && step.kind == .activity && step.endID >= point.eventID
         guard isOpen || point.retried.contains(step.eventID) else {
             if step.outcome == .completed { plan.keptStepCount += 1 } else { plan.add(.staysFailed, step) }
-            return
+            guard step.outcome == .unfinished, step.endID >= point.eventID, point.reason == .failure else { return }
+            return plan.add(warnings: [
+                "The \(step.title) was cancelled after the failure, and stays so. If the code then fails, nothing runs again."
+            ])
         }
         if step.child != nil {
             // `RepairPlanner` has compared the child's own runs.
@@ -117,6 +124,7 @@ struct RunDifference {
     private mutating func compare(resumed step: RunStep) {
         checkHandledFailure(behind: step)
         checkProgress(of: step)
+        if step.isPaused { add(risk: "The \(step.title) was paused, and would run.", of: step) }
         guard step.isInDoubt, step.kind != .step else { return }
         if step.kind != .activity {
             add(risk: "The \(step.title) may have taken effect, and would get a new idempotency key.", of: step)
@@ -168,7 +176,8 @@ struct RunDifference {
             ? .startsAgain : timer.dueMilliseconds <= milliseconds ? .due : .keepsDeadline
         plan.add(effect, RepeatedStep(kind: "timer", name: timer.id, count: 1))
         if effect == .due {
-            add(risk: "The timer \(timer.id.shortened(to: 100)) is due, and would fire before anything else happens.")
+            dueMilliseconds = max(dueMilliseconds, timer.dueMilliseconds)
+            add(risk: "The timer \(timer.id.shortened(to: 100)) is due, and would fire at once.")
         }
     }
 
@@ -212,6 +221,35 @@ struct RunDifference {
             "The update \(update.name.shortened(to: 100)) and a later signal would arrive together, and SDKs replay them in the wrong order. "
             + "Reset with --event and --no-reapply updates, and send the update again."
         if point.reason == .choice { plan.add(warnings: [text]) } else { obstacle = RepairObstacle(text) }
+    }
+
+    /// The new run gets in one task all that the tasks from the point on got one after the other. SDKs hand signals to the code first.
+    private mutating func compareTasks(_ steps: RunSteps) {
+        let outcomeIDs = Set(point.retried.compactMap { steps[$0] }.flatMap(\.outcomeIDs))
+        let tasks = steps.timeline.tasks.filter {
+            $0.eventID >= point.eventID && !outcomeIDs.isSuperset(of: $0.newsIDs)
+        }
+        guard tasks.count > 1, point.reason != .choice else { return }
+        guard tasks.contains(where: { $0.promptID != nil }) else {
+            return plan.add(warnings: [
+                "The code had continued after the failure. It gets the later results at once, and draws new random values."
+            ])
+        }
+        add(
+            risk:
+                "After the failure, messages, timers and results reached the code one after the other. They would arrive at once, so it may decide otherwise."
+        )
+    }
+
+    private mutating func compareSettings(of run: Execution) {
+        guard point.reason != .choice else { return }
+        if run.pause.isUnfinished { add(risk: "The workflow was paused, and would continue.") }
+        guard let attemptCount = run.request.retryPolicy?.maximumAttempts,
+            attemptCount == 0 || run.state.attempt < attemptCount
+        else { return }
+        plan.add(warnings: [
+            "If the new run fails, the retry policy of the workflow starts it again from its beginning, with all its steps."
+        ])
     }
 
     private mutating func compareStart(of run: Execution, _ steps: RunSteps) {

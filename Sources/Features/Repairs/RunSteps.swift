@@ -33,6 +33,8 @@ struct RunStep {
     var isInDoubt = false
     var allowsRetries = true
     var hasHeartbeatTimeout = false
+    /// An operator had paused the activity when its run ended.
+    var isPaused = false
     var progress = ActivityPart.Progress.nothing
     /// The first run of a child that has started.
     var child: Temporal.WorkflowExecution?
@@ -91,6 +93,7 @@ struct RunSteps {
         }
         for activity in run.activities.unfinished {
             change(activity.scheduledEventID) {
+                $0.isPaused = activity.pause != nil
                 $0.isInDoubt = activity.isStarted || activity.attempt > 1
                 $0.progress = activity.heartbeatDetails.isEmpty ? .nothing : .kept
             }

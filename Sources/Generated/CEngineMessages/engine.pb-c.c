@@ -4054,6 +4054,51 @@ void   raftoral__engine__remote_message__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__remote_message__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__awaited_family__init
+                     (Raftoral__Engine__AwaitedFamily         *message)
+{
+  static const Raftoral__Engine__AwaitedFamily init_value = RAFTORAL__ENGINE__AWAITED_FAMILY__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__awaited_family__get_packed_size
+                     (const Raftoral__Engine__AwaitedFamily *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__awaited_family__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__awaited_family__pack
+                     (const Raftoral__Engine__AwaitedFamily *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__awaited_family__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__awaited_family__pack_to_buffer
+                     (const Raftoral__Engine__AwaitedFamily *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__awaited_family__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__AwaitedFamily *
+       raftoral__engine__awaited_family__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__AwaitedFamily *)
+     protobuf_c_message_unpack (&raftoral__engine__awaited_family__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__awaited_family__free_unpacked
+                     (Raftoral__Engine__AwaitedFamily *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__awaited_family__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__message_answer__init
                      (Raftoral__Engine__MessageAnswer         *message)
 {
@@ -10667,7 +10712,7 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
   (ProtobufCMessageInit) raftoral__engine__reset_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptors[10] =
 {
   {
     "previous_started_event_id",
@@ -10765,12 +10810,38 @@ static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "precedes_parent",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Repair, precedes_parent),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "due_milliseconds",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Repair, due_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__repair__field_indices_by_name[] = {
   5,   /* field[5] = blanked_event_ids */
+  9,   /* field[9] = due_milliseconds */
   7,   /* field[7] = holds_activities */
   2,   /* field[2] = kept_event_ids */
   6,   /* field[6] = kept_key_count */
+  8,   /* field[8] = precedes_parent */
   0,   /* field[0] = previous_started_event_id */
   1,   /* field[1] = retried_event_ids */
   4,   /* field[4] = was_cancel_requested */
@@ -10779,7 +10850,7 @@ static const unsigned raftoral__engine__repair__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__engine__repair__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor =
 {
@@ -10789,7 +10860,7 @@ const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor =
   "Raftoral__Engine__Repair",
   "raftoral.engine",
   sizeof(Raftoral__Engine__Repair),
-  8,
+  10,
   raftoral__engine__repair__field_descriptors,
   raftoral__engine__repair__field_indices_by_name,
   1,  raftoral__engine__repair__number_ranges,
@@ -10847,7 +10918,7 @@ const ProtobufCMessageDescriptor raftoral__engine__origin__descriptor =
   (ProtobufCMessageInit) raftoral__engine__origin__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__failed_activity__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__engine__failed_activity__field_descriptors[4] =
 {
   {
     "scheduled_event_id",
@@ -10873,15 +10944,41 @@ static const ProtobufCFieldDescriptor raftoral__engine__failed_activity__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "had_no_details",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FailedActivity, had_no_details),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "changed_attributes",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FailedActivity, changed_attributes),
+    &temporal__api__command__v1__schedule_activity_task_command_attributes__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__failed_activity__field_indices_by_name[] = {
+  3,   /* field[3] = changed_attributes */
+  2,   /* field[2] = had_no_details */
   1,   /* field[1] = heartbeat_details */
   0,   /* field[0] = scheduled_event_id */
 };
 static const ProtobufCIntRange raftoral__engine__failed_activity__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__failed_activity__descriptor =
 {
@@ -10891,7 +10988,7 @@ const ProtobufCMessageDescriptor raftoral__engine__failed_activity__descriptor =
   "Raftoral__Engine__FailedActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__FailedActivity),
-  2,
+  4,
   raftoral__engine__failed_activity__field_descriptors,
   raftoral__engine__failed_activity__field_indices_by_name,
   1,  raftoral__engine__failed_activity__number_ranges,
@@ -12501,7 +12598,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[69] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[70] =
 {
   {
     "run_id",
@@ -13331,6 +13428,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "awaits_family_milliseconds",
+    404,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, awaits_family_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -13338,6 +13447,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   52,   /* field[52] = activity */
   38,   /* field[38] = attached_requests */
   19,   /* field[19] = attempt */
+  69,   /* field[69] = awaits_family_milliseconds */
   49,   /* field[49] = borrowed_index */
   12,   /* field[12] = buffered_events */
   47,   /* field[47] = build_place */
@@ -13420,7 +13530,7 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 220, 63 },
   { 310, 64 },
   { 400, 65 },
-  { 0, 69 }
+  { 0, 70 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -13430,7 +13540,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  69,
+  70,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
   15,  raftoral__engine__execution_state__number_ranges,
@@ -14344,7 +14454,7 @@ const ProtobufCMessageDescriptor raftoral__engine__message_key__descriptor =
   (ProtobufCMessageInit) raftoral__engine__message_key__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__remote_message__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__engine__remote_message__field_descriptors[10] =
 {
   {
     "key",
@@ -14454,8 +14564,21 @@ static const ProtobufCFieldDescriptor raftoral__engine__remote_message__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "awaited_family",
+    400,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteMessage, awaited_family),
+    &raftoral__engine__awaited_family__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__remote_message__field_indices_by_name[] = {
+  9,   /* field[9] = awaited_family */
   4,   /* field[4] = first_run_id */
   7,   /* field[7] = is_sender_imported */
   0,   /* field[0] = key */
@@ -14466,10 +14589,11 @@ static const unsigned raftoral__engine__remote_message__field_indices_by_name[] 
   3,   /* field[3] = sender */
   6,   /* field[6] = versioning */
 };
-static const ProtobufCIntRange raftoral__engine__remote_message__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__remote_message__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 400, 9 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__remote_message__descriptor =
 {
@@ -14479,11 +14603,62 @@ const ProtobufCMessageDescriptor raftoral__engine__remote_message__descriptor =
   "Raftoral__Engine__RemoteMessage",
   "raftoral.engine",
   sizeof(Raftoral__Engine__RemoteMessage),
-  9,
+  10,
   raftoral__engine__remote_message__field_descriptors,
   raftoral__engine__remote_message__field_indices_by_name,
-  1,  raftoral__engine__remote_message__number_ranges,
+  2,  raftoral__engine__remote_message__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__remote_message__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__awaited_family__field_descriptors[2] =
+{
+  {
+    "root_workflow_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AwaitedFamily, root_workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "milliseconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AwaitedFamily, milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__awaited_family__field_indices_by_name[] = {
+  1,   /* field[1] = milliseconds */
+  0,   /* field[0] = root_workflow_id */
+};
+static const ProtobufCIntRange raftoral__engine__awaited_family__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__awaited_family__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.AwaitedFamily",
+  "AwaitedFamily",
+  "Raftoral__Engine__AwaitedFamily",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__AwaitedFamily),
+  2,
+  raftoral__engine__awaited_family__field_descriptors,
+  raftoral__engine__awaited_family__field_indices_by_name,
+  1,  raftoral__engine__awaited_family__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__awaited_family__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_descriptors[6] =
@@ -15403,7 +15578,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descri
   (ProtobufCMessageInit) raftoral__engine__pending_workflow_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[24] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[25] =
 {
   {
     "scheduled_event_id",
@@ -15693,6 +15868,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "has_changed_options",
+    400,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, has_changed_options),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_activity__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -15702,6 +15889,7 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   17,   /* field[17] = clears_heartbeat */
   23,   /* field[23] = control_fingerprints */
   14,   /* field[14] = ended_milliseconds */
+  24,   /* field[24] = has_changed_options */
   10,   /* field[10] = heartbeat_details */
   11,   /* field[11] = heartbeat_milliseconds */
   8,   /* field[8] = identity */
@@ -15720,12 +15908,13 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   18,   /* field[18] = token_check */
   22,   /* field[22] = version */
 };
-static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 95, 21 },
   { 160, 22 },
-  { 0, 24 }
+  { 400, 24 },
+  { 0, 25 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor =
 {
@@ -15735,10 +15924,10 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor 
   "Raftoral__Engine__PendingActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingActivity),
-  24,
+  25,
   raftoral__engine__pending_activity__field_descriptors,
   raftoral__engine__pending_activity__field_indices_by_name,
-  3,  raftoral__engine__pending_activity__number_ranges,
+  4,  raftoral__engine__pending_activity__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

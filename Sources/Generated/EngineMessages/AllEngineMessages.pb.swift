@@ -91,6 +91,7 @@ package enum AllEngineMessages {
         OutgoingMessage.self,
         MessageKey.self,
         RemoteMessage.self,
+        AwaitedFamily.self,
         MessageAnswer.self,
         StoredAnswer.self,
         ChildEnd.self,

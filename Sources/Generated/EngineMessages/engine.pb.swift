@@ -3048,8 +3048,12 @@ public struct Repair: ComparedByEncoding {
     public var keptKeyCount: UInt32
     /// No attempt begins until the code has replayed the new history, and still wants it.
     public var holdsActivities: Bool
+    /// The same repair resets the run's parent next.
+    public var precedesParent: Bool
+    /// The latest deadline among the timers that fire at once. A job's consent must be newer.
+    public var dueMilliseconds: Int64
 
-    public init(previousStartedEventID: Int64 = 0, retriedEventIDs: [Int64] = [], keptEventIDs: [Int64] = [], wasRunning: Bool = false, wasCancelRequested: Bool = false, blankedEventIDs: [Int64] = [], keptKeyCount: UInt32 = 0, holdsActivities: Bool = false) {
+    public init(previousStartedEventID: Int64 = 0, retriedEventIDs: [Int64] = [], keptEventIDs: [Int64] = [], wasRunning: Bool = false, wasCancelRequested: Bool = false, blankedEventIDs: [Int64] = [], keptKeyCount: UInt32 = 0, holdsActivities: Bool = false, precedesParent: Bool = false, dueMilliseconds: Int64 = 0) {
         self.previousStartedEventID = previousStartedEventID
         self.retriedEventIDs = retriedEventIDs
         self.keptEventIDs = keptEventIDs
@@ -3058,6 +3062,8 @@ public struct Repair: ComparedByEncoding {
         self.blankedEventIDs = blankedEventIDs
         self.keptKeyCount = keptKeyCount
         self.holdsActivities = holdsActivities
+        self.precedesParent = precedesParent
+        self.dueMilliseconds = dueMilliseconds
     }
 }
 
@@ -3083,11 +3089,15 @@ extension Repair: ProtobufMessage {
             wasCancelRequested: raw.pointee.was_cancel_requested != 0,
             blankedEventIDs: FieldReader.numbers(raw.pointee.n_blanked_event_ids, raw.pointee.blanked_event_ids),
             keptKeyCount: raw.pointee.kept_key_count,
-            holdsActivities: raw.pointee.holds_activities != 0)
+            holdsActivities: raw.pointee.holds_activities != 0,
+            precedesParent: raw.pointee.precedes_parent != 0,
+            dueMilliseconds: raw.pointee.due_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.dueMilliseconds != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.dueMilliseconds)) }
+        if self.precedesParent { writer.varint(9, self.precedesParent ? 1 : 0) }
         if self.holdsActivities { writer.varint(8, self.holdsActivities ? 1 : 0) }
         if self.keptKeyCount != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.keptKeyCount)) }
         if !self.blankedEventIDs.isEmpty { let mark = writer.count; for element in self.blankedEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(6, since: mark) }
@@ -3140,12 +3150,17 @@ extension Origin: ProtobufMessage {
 /// What the next attempt of an activity would have got, had there been one.
 public struct FailedActivity: ComparedByEncoding {
     public var scheduledEventID: Int64
-    /// Empty: they were dropped for lack of room.
+    /// Empty: they were dropped for lack of room, unless the next field is set.
     public var heartbeatDetails: [UInt8]
+    public var hadNoDetails: Bool
+    /// Unset unless an operator has changed them.
+    public var changedAttributes: Optional<Temporal.ScheduleActivityTaskCommandAttributes>
 
-    public init(scheduledEventID: Int64 = 0, heartbeatDetails: [UInt8] = []) {
+    public init(scheduledEventID: Int64 = 0, heartbeatDetails: [UInt8] = [], hadNoDetails: Bool = false, changedAttributes: Temporal.ScheduleActivityTaskCommandAttributes? = nil) {
         self.scheduledEventID = scheduledEventID
         self.heartbeatDetails = heartbeatDetails
+        self.hadNoDetails = hadNoDetails
+        self.changedAttributes = changedAttributes
     }
 }
 
@@ -3165,11 +3180,15 @@ extension FailedActivity: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             scheduledEventID: raw.pointee.scheduled_event_id,
-            heartbeatDetails: FieldReader.bytes(raw.pointee.heartbeat_details))
+            heartbeatDetails: FieldReader.bytes(raw.pointee.heartbeat_details),
+            hadNoDetails: raw.pointee.had_no_details != 0,
+            changedAttributes: try FieldReader.message(raw.pointee.changed_attributes))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.changedAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if self.hadNoDetails { writer.varint(3, self.hadNoDetails ? 1 : 0) }
         if !self.heartbeatDetails.isEmpty { writer.bytes(2, self.heartbeatDetails) }
         if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
@@ -4211,7 +4230,7 @@ public struct ExecutionState: ComparedByEncoding {
     public var takenDeliveries: [Int64]
     public var standalone: Optional<Standalone>
     /// From protocol level 9 on.
-    /// only those that had heartbeat details.
+    /// only those that had heartbeat details or changed options.
     public var failedActivities: [FailedActivity]
     /// The list is complete for the activities that ended from this event on; 0: for none.
     public var failedActivitiesEventID: Int64
@@ -4219,12 +4238,14 @@ public struct ExecutionState: ComparedByEncoding {
     public var origins: [Origin]
     /// Until a workflow task has completed.
     public var holdsRepairedActivities: Bool
+    /// Until then a repair may still reopen the other runs of its tree.
+    public var awaitsFamilyMilliseconds: Int64
     /// How often entries have changed the run.
     public var transitionCount: Int64
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -4291,6 +4312,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.failedActivitiesEventID = failedActivitiesEventID
         self.origins = origins
         self.holdsRepairedActivities = holdsRepairedActivities
+        self.awaitsFamilyMilliseconds = awaitsFamilyMilliseconds
         self.transitionCount = transitionCount
         self.buildPlace = buildPlace
     }
@@ -4396,12 +4418,14 @@ extension ExecutionState: ProtobufMessage {
             failedActivitiesEventID: raw.pointee.failed_activities_event_id,
             origins: try FieldReader.list(raw.pointee.n_origins, raw.pointee.origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.origins") },
             holdsRepairedActivities: raw.pointee.holds_repaired_activities != 0,
+            awaitsFamilyMilliseconds: raw.pointee.awaits_family_milliseconds,
             transitionCount: raw.pointee.transition_count,
             buildPlace: raw.pointee.build_place)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.awaitsFamilyMilliseconds != 0 { writer.varint(404, UInt64(truncatingIfNeeded: self.awaitsFamilyMilliseconds)) }
         if self.holdsRepairedActivities { writer.varint(403, self.holdsRepairedActivities ? 1 : 0) }
         for element in self.origins.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(402, since: mark) } }
         if self.failedActivitiesEventID != 0 { writer.varint(401, UInt64(truncatingIfNeeded: self.failedActivitiesEventID)) }
@@ -5075,7 +5099,8 @@ public struct RemoteMessage: ComparedByEncoding {
         @usableFromInline var versioning: Optional<RunVersioning>
         @usableFromInline var isSenderImported: Bool
         @usableFromInline var onlyFindsChild: Bool
-        init(key: MessageKey, message: OutgoingMessage, receiverID: String, sender: ParentExecution, firstRunID: String, priority: [UInt8], versioning: RunVersioning?, isSenderImported: Bool, onlyFindsChild: Bool) {
+        @usableFromInline var awaitedFamily: Optional<AwaitedFamily>
+        init(key: MessageKey, message: OutgoingMessage, receiverID: String, sender: ParentExecution, firstRunID: String, priority: [UInt8], versioning: RunVersioning?, isSenderImported: Bool, onlyFindsChild: Bool, awaitedFamily: AwaitedFamily?) {
             self.key = key
             self.message = message
             self.receiverID = receiverID
@@ -5085,6 +5110,7 @@ public struct RemoteMessage: ComparedByEncoding {
             self.versioning = versioning
             self.isSenderImported = isSenderImported
             self.onlyFindsChild = onlyFindsChild
+            self.awaitedFamily = awaitedFamily
         }
     }
 
@@ -5132,13 +5158,18 @@ public struct RemoteMessage: ComparedByEncoding {
         _read { yield _fields.onlyFindsChild }
         _modify { _own(); yield &_fields.onlyFindsChild }
     }
+    /// For a signal, from protocol level 9 on.
+    @inlinable public var awaitedFamily: AwaitedFamily? {
+        _read { yield _fields.awaitedFamily }
+        _modify { _own(); yield &_fields.awaitedFamily }
+    }
 
-    public init(key: MessageKey, message: OutgoingMessage, receiverID: String = "", sender: ParentExecution, firstRunID: String = "", priority: [UInt8] = [], versioning: RunVersioning? = nil, isSenderImported: Bool = false, onlyFindsChild: Bool = false) {
-        _fields = Fields(key: key, message: message, receiverID: receiverID, sender: sender, firstRunID: firstRunID, priority: priority, versioning: versioning, isSenderImported: isSenderImported, onlyFindsChild: onlyFindsChild)
+    public init(key: MessageKey, message: OutgoingMessage, receiverID: String = "", sender: ParentExecution, firstRunID: String = "", priority: [UInt8] = [], versioning: RunVersioning? = nil, isSenderImported: Bool = false, onlyFindsChild: Bool = false, awaitedFamily: AwaitedFamily? = nil) {
+        _fields = Fields(key: key, message: message, receiverID: receiverID, sender: sender, firstRunID: firstRunID, priority: priority, versioning: versioning, isSenderImported: isSenderImported, onlyFindsChild: onlyFindsChild, awaitedFamily: awaitedFamily)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(key: _fields.key, message: _fields.message, receiverID: _fields.receiverID, sender: _fields.sender, firstRunID: _fields.firstRunID, priority: _fields.priority, versioning: _fields.versioning, isSenderImported: _fields.isSenderImported, onlyFindsChild: _fields.onlyFindsChild) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(key: _fields.key, message: _fields.message, receiverID: _fields.receiverID, sender: _fields.sender, firstRunID: _fields.firstRunID, priority: _fields.priority, versioning: _fields.versioning, isSenderImported: _fields.isSenderImported, onlyFindsChild: _fields.onlyFindsChild, awaitedFamily: _fields.awaitedFamily) }
 }
 
 extension RemoteMessage: ProtobufMessage {
@@ -5164,11 +5195,13 @@ extension RemoteMessage: ProtobufMessage {
             priority: FieldReader.bytes(raw.pointee.priority),
             versioning: try FieldReader.message(raw.pointee.versioning),
             isSenderImported: raw.pointee.is_sender_imported != 0,
-            onlyFindsChild: raw.pointee.only_finds_child != 0)
+            onlyFindsChild: raw.pointee.only_finds_child != 0,
+            awaitedFamily: try FieldReader.message(raw.pointee.awaited_family))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.awaitedFamily { do { let mark = writer.count; value.write(to: &writer); writer.header(400, since: mark) } }
         if self.onlyFindsChild { writer.varint(9, self.onlyFindsChild ? 1 : 0) }
         if self.isSenderImported { writer.varint(8, self.isSenderImported ? 1 : 0) }
         if let value = self.versioning { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
@@ -5178,6 +5211,43 @@ extension RemoteMessage: ProtobufMessage {
         if !self.receiverID.isEmpty { writer.text(3, self.receiverID) }
         do { let mark = writer.count; self.message.write(to: &writer); writer.header(2, since: mark) }
         do { let mark = writer.count; self.key.write(to: &writer); writer.header(1, since: mark) }
+    }
+}
+
+/// A repair resets children before their parents. Until this time their signals wait for the ended runs of their tree.
+public struct AwaitedFamily: ComparedByEncoding {
+    public var rootWorkflowID: String
+    public var milliseconds: Int64
+
+    public init(rootWorkflowID: String = "", milliseconds: Int64 = 0) {
+        self.rootWorkflowID = rootWorkflowID
+        self.milliseconds = milliseconds
+    }
+}
+
+extension AwaitedFamily: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__AwaitedFamily
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__awaited_family__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.AwaitedFamily" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__awaited_family__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            rootWorkflowID: try FieldReader.text(raw.pointee.root_workflow_id, "raftoral.engine.AwaitedFamily.root_workflow_id"),
+            milliseconds: raw.pointee.milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.milliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.milliseconds)) }
+        if !self.rootWorkflowID.isEmpty { writer.text(1, self.rootWorkflowID) }
     }
 }
 
@@ -5778,7 +5848,8 @@ public struct PendingActivity: ComparedByEncoding {
         @usableFromInline var isHeld: Bool
         @usableFromInline var version: String
         @usableFromInline var controlFingerprints: [Int64]
-        init(scheduledEventID: Int64, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32, scheduledMilliseconds: Int64, attemptMilliseconds: Int64, isQueued: Bool, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, heartbeatDetails: [UInt8], heartbeatMilliseconds: Int64, lastFailure: [UInt8], cancelRequestedEventID: Int64, endedMilliseconds: Int64, pause: ActivityPause?, isReset: Bool, clearsHeartbeat: Bool, tokenCheck: UInt64, optionByteCount: Int64, slot: Slot?, isHeld: Bool, version: String, controlFingerprints: [Int64]) {
+        @usableFromInline var hasChangedOptions: Bool
+        init(scheduledEventID: Int64, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32, scheduledMilliseconds: Int64, attemptMilliseconds: Int64, isQueued: Bool, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, heartbeatDetails: [UInt8], heartbeatMilliseconds: Int64, lastFailure: [UInt8], cancelRequestedEventID: Int64, endedMilliseconds: Int64, pause: ActivityPause?, isReset: Bool, clearsHeartbeat: Bool, tokenCheck: UInt64, optionByteCount: Int64, slot: Slot?, isHeld: Bool, version: String, controlFingerprints: [Int64], hasChangedOptions: Bool) {
             self.scheduledEventID = scheduledEventID
             self.attributes = attributes
             self.attempt = attempt
@@ -5803,6 +5874,7 @@ public struct PendingActivity: ComparedByEncoding {
             self.isHeld = isHeld
             self.version = version
             self.controlFingerprints = controlFingerprints
+            self.hasChangedOptions = hasChangedOptions
         }
     }
 
@@ -5919,13 +5991,19 @@ public struct PendingActivity: ComparedByEncoding {
         _read { yield _fields.controlFingerprints }
         _modify { _own(); yield &_fields.controlFingerprints }
     }
+    /// From protocol level 9 on.
+    /// an operator has changed `attributes`.
+    @inlinable public var hasChangedOptions: Bool {
+        _read { yield _fields.hasChangedOptions }
+        _modify { _own(); yield &_fields.hasChangedOptions }
+    }
 
-    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false, version: String = "", controlFingerprints: [Int64] = []) {
-        _fields = Fields(scheduledEventID: scheduledEventID, attributes: attributes, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, attemptMilliseconds: attemptMilliseconds, isQueued: isQueued, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, heartbeatDetails: heartbeatDetails, heartbeatMilliseconds: heartbeatMilliseconds, lastFailure: lastFailure, cancelRequestedEventID: cancelRequestedEventID, endedMilliseconds: endedMilliseconds, pause: pause, isReset: isReset, clearsHeartbeat: clearsHeartbeat, tokenCheck: tokenCheck, optionByteCount: optionByteCount, slot: slot, isHeld: isHeld, version: version, controlFingerprints: controlFingerprints)
+    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false, version: String = "", controlFingerprints: [Int64] = [], hasChangedOptions: Bool = false) {
+        _fields = Fields(scheduledEventID: scheduledEventID, attributes: attributes, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, attemptMilliseconds: attemptMilliseconds, isQueued: isQueued, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, heartbeatDetails: heartbeatDetails, heartbeatMilliseconds: heartbeatMilliseconds, lastFailure: lastFailure, cancelRequestedEventID: cancelRequestedEventID, endedMilliseconds: endedMilliseconds, pause: pause, isReset: isReset, clearsHeartbeat: clearsHeartbeat, tokenCheck: tokenCheck, optionByteCount: optionByteCount, slot: slot, isHeld: isHeld, version: version, controlFingerprints: controlFingerprints, hasChangedOptions: hasChangedOptions)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, attributes: _fields.attributes, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, attemptMilliseconds: _fields.attemptMilliseconds, isQueued: _fields.isQueued, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, heartbeatDetails: _fields.heartbeatDetails, heartbeatMilliseconds: _fields.heartbeatMilliseconds, lastFailure: _fields.lastFailure, cancelRequestedEventID: _fields.cancelRequestedEventID, endedMilliseconds: _fields.endedMilliseconds, pause: _fields.pause, isReset: _fields.isReset, clearsHeartbeat: _fields.clearsHeartbeat, tokenCheck: _fields.tokenCheck, optionByteCount: _fields.optionByteCount, slot: _fields.slot, isHeld: _fields.isHeld, version: _fields.version, controlFingerprints: _fields.controlFingerprints) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, attributes: _fields.attributes, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, attemptMilliseconds: _fields.attemptMilliseconds, isQueued: _fields.isQueued, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, heartbeatDetails: _fields.heartbeatDetails, heartbeatMilliseconds: _fields.heartbeatMilliseconds, lastFailure: _fields.lastFailure, cancelRequestedEventID: _fields.cancelRequestedEventID, endedMilliseconds: _fields.endedMilliseconds, pause: _fields.pause, isReset: _fields.isReset, clearsHeartbeat: _fields.clearsHeartbeat, tokenCheck: _fields.tokenCheck, optionByteCount: _fields.optionByteCount, slot: _fields.slot, isHeld: _fields.isHeld, version: _fields.version, controlFingerprints: _fields.controlFingerprints, hasChangedOptions: _fields.hasChangedOptions) }
 }
 
 extension PendingActivity: ProtobufMessage {
@@ -5966,11 +6044,13 @@ extension PendingActivity: ProtobufMessage {
             slot: try FieldReader.message(raw.pointee.slot),
             isHeld: raw.pointee.is_held != 0,
             version: try FieldReader.text(raw.pointee.version, "raftoral.engine.PendingActivity.version"),
-            controlFingerprints: FieldReader.numbers(raw.pointee.n_control_fingerprints, raw.pointee.control_fingerprints))
+            controlFingerprints: FieldReader.numbers(raw.pointee.n_control_fingerprints, raw.pointee.control_fingerprints),
+            hasChangedOptions: raw.pointee.has_changed_options != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.hasChangedOptions { writer.varint(400, self.hasChangedOptions ? 1 : 0) }
         if !self.controlFingerprints.isEmpty { let mark = writer.count; for element in self.controlFingerprints.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(161, since: mark) }
         if !self.version.isEmpty { writer.text(160, self.version) }
         if self.isHeld { writer.varint(95, self.isHeld ? 1 : 0) }

@@ -8,7 +8,7 @@ import grpc
 import pytest
 
 from support.nodes import Processes, wait_for
-from support.temporal_player import LONG, SHORT, Player, command, payloads
+from support.temporal_player import LONG, SHORT, Player, command, payload, payloads
 
 ONCE = {"retry_policy": {"maximum_attempts": 1}}
 DOWN = {"message": "the bank is down", "application_failure_info": {"non_retryable": True}}
@@ -275,8 +275,86 @@ def test_a_timer_that_is_due_needs_consent_and_outdates_the_preview(order):
     order.repair(allows_repeats=True, confirmed=order.plan(allows_repeats=True))
 
 
+def test_the_consent_of_a_job_does_not_cover_a_timer_that_becomes_due_later(order):
+    runs = [Order(order.node, order.processes, f"{order.name}/{number}") for number in range(2)]
+    for run in runs:
+        run.run(run.step("ship"), command("start_timer", timer_id="refund", start_to_fire_timeout={"seconds": 4}))
+        run.fail(run.activity_task())
+        run.give_up()
+    query = f"WorkflowId STARTS_WITH '{order.name}/'"
+    order.repairs.StartBatchRepair(pb.StartBatchRepairRequest(query=query, job_id="slow", reason="fixed", allows_repeats=True, runs_per_second=0.2))
+    job = order.until(lambda job: job.HasField("close_time"), "DescribeBatchOperation", job_id="slow")
+    timer = next(event for event in runs[0].history().history.events if event.HasField("timer_started_event_attributes"))
+    if job.start_time.ToMilliseconds() < timer.event_time.ToMilliseconds() + 4_000:
+        assert job.failure_operation_count > 0 and "A timer has become due" in job.reason
+
+
 def test_the_preview_of_an_ordinary_reset_has_timers_and_messages(order):
     order.run(order.step("ship"), command("start_timer", timer_id="deadline", start_to_fire_timeout=LONG))
     order.signal(signal_name="approve")
     assert order.changes(event_id=4) == {"retried": "ship", "startsAgain": "deadline", "arrivesAgain": "approve"}
     assert "Is lost:\n  received signal approve" in order.command(f"workflow reset {order.name} --event 4 --no-reapply signals --dry-run")[1]
+
+
+def test_messages_that_came_one_after_the_other_behind_the_point_need_consent(order):
+    order.run(order.step("pay"), order.step("check"))
+    tasks = order.take(2)
+    order.fail(tasks["pay"])
+    order.decide(command("modify_workflow_properties", upserted_memo={"fields": {"pay": payload("failed")}}))
+    order.finish(tasks["check"])
+    order.decide()
+    order.signal(signal_name="veto")
+    order.give_up()
+    assert any("They would arrive at once" in risk for risk in order.plan().risks)
+
+
+def test_a_pause_of_an_activity_or_of_its_workflow_needs_consent(order):
+    order.run(order.step("wire"))
+    order.call("PauseActivity", execution=order.execution, id="wire")
+    order.call("PauseWorkflowExecution", workflow_id=order.name)
+    order.terminate()
+    assert list(order.plan().risks) == ["The activity wire was paused, and would run.", "The workflow was paused, and would continue."]
+
+
+@pytest.mark.parametrize("has_failed", [False, True])
+def test_a_retried_activity_has_the_options_that_an_operator_gave_it(order, has_failed):
+    order.run(order.step("wire", task_queue={"name": "dead"}))
+    options = {"activity_options": {"task_queue": order.queue}, "update_mask": {"paths": ["task_queue.name"]}}
+    order.call("UpdateActivityOptions", execution=order.execution, id="wire", **options)
+    if has_failed:
+        order.fail(order.activity_task())
+        order.give_up()
+    else:
+        order.terminate()
+    order.repair()
+    assert order.describe().pending_activities[0].activity_options.task_queue.name == order.name
+
+
+def test_a_failure_that_the_code_has_not_seen_is_retried(order):
+    order.run(order.step("pay"))
+    order.fail(order.activity_task())
+    order.terminate()
+    assert order.changes() == {"retried": "pay"}
+
+
+def test_the_preview_names_a_retry_policy_that_has_attempts_left(order):
+    order.run(order.step("pay"), retry_policy={"maximum_attempts": 3})
+    order.terminate()
+    assert any("starts it again from its beginning" in warning for warning in order.plan().warnings)
+
+
+@pytest.mark.parametrize("names_run", [False, True])
+def test_the_signal_of_a_repaired_child_reaches_its_repaired_parent(order, names_run):
+    child = Order(order.node, order.processes, f"{order.name}/child")
+    start = {"workflow_id": child.name, "workflow_type": {"name": "Delivery"}, "task_queue": child.queue}
+    started = order.start()
+    order.decide(command("start_child_workflow_execution", parent_close_policy="PARENT_CLOSE_POLICY_ABANDON", **start))
+    task = child.task()
+    order.terminate()
+    parent = order.execution | ({"run_id": started.run_id} if names_run else {})
+    child.complete(task, command("signal_external_workflow_execution", execution=parent, signal_name="done"))
+    child.history(having="signal_external_workflow_execution_failed")
+    child.terminate()
+    order.repair(allows_repeats=True)
+    wait_for("the signal has its answer", lambda: {"external_workflow_execution_signaled", "signal_external_workflow_execution_failed"} & set(child.kinds()))
+    assert "workflow_execution_signaled" in order.kinds()

@@ -302,8 +302,10 @@ def test_the_errors_of_other_sdks_give_a_point_or_an_obstacle(shop, message):
     player.signal()
     player.call("RespondWorkflowTaskFailed", task_token=player.task().task_token, failure={"message": f"[TMPRL1100] {message}"})
     plan = shop.plan(name)
+    # From event 4 on, the code would get its start and the first signal at once.
+    assert (plan.event_id, plan.needs_repeats) == (ERRORS[message], ERRORS[message] == 4)
     # The extra command belongs to the task that has scheduled "first".
-    assert (plan.event_id, plan.needs_repeats) == (ERRORS[message], message.startswith("extra"))
+    assert any("began before the fault" in risk for risk in plan.risks) == message.startswith("extra")
     assert bool(plan.obstacle) == (plan.needs_repeats or not plan.event_id)
 
 

@@ -126,6 +126,7 @@ typedef struct Raftoral__Engine__PendingChild Raftoral__Engine__PendingChild;
 typedef struct Raftoral__Engine__OutgoingMessage Raftoral__Engine__OutgoingMessage;
 typedef struct Raftoral__Engine__MessageKey Raftoral__Engine__MessageKey;
 typedef struct Raftoral__Engine__RemoteMessage Raftoral__Engine__RemoteMessage;
+typedef struct Raftoral__Engine__AwaitedFamily Raftoral__Engine__AwaitedFamily;
 typedef struct Raftoral__Engine__MessageAnswer Raftoral__Engine__MessageAnswer;
 typedef struct Raftoral__Engine__StoredAnswer Raftoral__Engine__StoredAnswer;
 typedef struct Raftoral__Engine__ReceiveMessage Raftoral__Engine__ReceiveMessage;
@@ -1989,10 +1990,18 @@ struct  Raftoral__Engine__Repair
    * no attempt begins until the code has replayed the new history, and still wants it
    */
   protobuf_c_boolean holds_activities;
+  /*
+   * the same repair resets the run's parent next
+   */
+  protobuf_c_boolean precedes_parent;
+  /*
+   * the latest deadline among the timers that fire at once. A job's consent must be newer
+   */
+  int64_t due_milliseconds;
 };
 #define RAFTORAL__ENGINE__REPAIR__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__repair__descriptor) \
-    , 0, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0, 0 }
+    , 0, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0, 0, 0, 0 }
 
 
 /*
@@ -2020,13 +2029,18 @@ struct  Raftoral__Engine__FailedActivity
   ProtobufCMessage base;
   int64_t scheduled_event_id;
   /*
-   * empty: they were dropped for lack of room
+   * empty: they were dropped for lack of room, unless the next field is set
    */
   ProtobufCBinaryData heartbeat_details;
+  protobuf_c_boolean had_no_details;
+  /*
+   * unset unless an operator has changed them
+   */
+  Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes *changed_attributes;
 };
 #define RAFTORAL__ENGINE__FAILED_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__failed_activity__descriptor) \
-    , 0, {0,NULL} }
+    , 0, {0,NULL}, 0, NULL }
 
 
 /*
@@ -2669,7 +2683,7 @@ struct  Raftoral__Engine__ExecutionState
    * From protocol level 9 on.
    */
   /*
-   * only those that had heartbeat details
+   * only those that had heartbeat details or changed options
    */
   size_t n_failed_activities;
   Raftoral__Engine__FailedActivity **failed_activities;
@@ -2686,6 +2700,10 @@ struct  Raftoral__Engine__ExecutionState
    * until a workflow task has completed
    */
   protobuf_c_boolean holds_repaired_activities;
+  /*
+   * until then a repair may still reopen the other runs of its tree
+   */
+  int64_t awaits_family_milliseconds;
   /*
    * how often entries have changed the run
    */
@@ -2710,7 +2728,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -2958,10 +2976,28 @@ struct  Raftoral__Engine__RemoteMessage
    * the parent has ended, so no new child begins
    */
   protobuf_c_boolean only_finds_child;
+  /*
+   * For a signal, from protocol level 9 on.
+   */
+  Raftoral__Engine__AwaitedFamily *awaited_family;
 };
 #define RAFTORAL__ENGINE__REMOTE_MESSAGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__remote_message__descriptor) \
-    , NULL, NULL, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, 0, 0 }
+    , NULL, NULL, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, 0, 0, NULL }
+
+
+/*
+ * A repair resets children before their parents. Until this time their signals wait for the ended runs of their tree.
+ */
+struct  Raftoral__Engine__AwaitedFamily
+{
+  ProtobufCMessage base;
+  char *root_workflow_id;
+  int64_t milliseconds;
+};
+#define RAFTORAL__ENGINE__AWAITED_FAMILY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__awaited_family__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -3276,10 +3312,17 @@ struct  Raftoral__Engine__PendingActivity
    */
   size_t n_control_fingerprints;
   int64_t *control_fingerprints;
+  /*
+   * From protocol level 9 on.
+   */
+  /*
+   * an operator has changed `attributes`
+   */
+  protobuf_c_boolean has_changed_options;
 };
 #define RAFTORAL__ENGINE__PENDING_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_activity__descriptor) \
-    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, 0,NULL }
+    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, 0,NULL, 0 }
 
 
 struct  Raftoral__Engine__ActivityPause
@@ -5022,6 +5065,25 @@ Raftoral__Engine__RemoteMessage *
 void   raftoral__engine__remote_message__free_unpacked
                      (Raftoral__Engine__RemoteMessage *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__AwaitedFamily methods */
+void   raftoral__engine__awaited_family__init
+                     (Raftoral__Engine__AwaitedFamily         *message);
+size_t raftoral__engine__awaited_family__get_packed_size
+                     (const Raftoral__Engine__AwaitedFamily   *message);
+size_t raftoral__engine__awaited_family__pack
+                     (const Raftoral__Engine__AwaitedFamily   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__awaited_family__pack_to_buffer
+                     (const Raftoral__Engine__AwaitedFamily   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__AwaitedFamily *
+       raftoral__engine__awaited_family__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__awaited_family__free_unpacked
+                     (Raftoral__Engine__AwaitedFamily *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__MessageAnswer methods */
 void   raftoral__engine__message_answer__init
                      (Raftoral__Engine__MessageAnswer         *message);
@@ -5559,6 +5621,9 @@ typedef void (*Raftoral__Engine__MessageKey_Closure)
 typedef void (*Raftoral__Engine__RemoteMessage_Closure)
                  (const Raftoral__Engine__RemoteMessage *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__AwaitedFamily_Closure)
+                 (const Raftoral__Engine__AwaitedFamily *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__MessageAnswer_Closure)
                  (const Raftoral__Engine__MessageAnswer *message,
                   void *closure_data);
@@ -5706,6 +5771,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__pending_child__descrip
 extern const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__message_key__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__remote_message__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__awaited_family__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__stored_answer__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__receive_message__descriptor;

@@ -39,6 +39,15 @@ final class ResetRequestTests: XCTestCase {
         XCTAssertEqual(bench.updateIDs(with: bench.take()), ["u"])
     }
 
+    func test_anUpdateThatTheEndOfItsRunHasRefusedStaysRefused() {
+        bench.start()
+        bench.complete(bench.take())
+        bench.update("u")
+        bench.apply(.terminate(request: .init(workflowExecution: .init(workflowID: "w"))))
+        bench.resetRun(to: 4)
+        XCTAssertEqual(bench.updateIDs(with: bench.take()), [])
+    }
+
     func test_aSignalOfTheRunBeforeStillCountsOnce() {
         bench.start()
         bench.signal("s", requestID: "once")

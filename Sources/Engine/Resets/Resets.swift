@@ -63,7 +63,9 @@ struct Resets {
         // The end of a run makes the machine forget others, and children of this one may be among them.
         change.evicts = false
         // Their callers may have heard that they are admitted, although the history does not have them yet.
-        let keepsUpdates = engine.rules.resetsKeepRequests && request.reapplies(.workflowExecutionUpdateAdmitted)
+        let keepsUpdates =
+            engine.rules.resetsKeepRequests && request.reapplies(.workflowExecutionUpdateAdmitted)
+            && (chain[chain.count - 1].isRunning || !engine.rules.dropsAbortedUpdates)
         let admitted = keepsUpdates ? chain[chain.count - 1].updates.all.filter { $0.phase == .admitted } : []
         // First, because it puts the signals into the history that have waited for the end of a workflow task.
         if let newest, newest.isRunning {

@@ -4,6 +4,8 @@ extension Rules {
     var refusesImportedSwiftResets: Bool { isLevel9 }
     /// No retry and no cron run follows a run that was asked to cancel. Before: only for Swift workflows.
     var cancelsChains: Bool { isLevel9 }
+    /// The end of a run refuses its admitted updates for good. Before: a later reset of the run carried them out.
+    var dropsAbortedUpdates: Bool { isLevel9 }
     /// One entry pauses, unpauses, resets or changes several activities, and a refusal changes none of them.
     package var controlsActivitiesTogether: Bool { isLevel9 }
     /// A Swift workflow can cancel an activity or a child that it has asked for.

@@ -133,9 +133,21 @@ struct UpdateCalls: NamespaceService {
             case .completed(let outcome): call.respond(response(run, .completed, outcome).encoded())
             case .accepted where wanted != .completed: call.respond(response(run, .accepted, []).encoded())
             case .admitted where wanted == .admitted: call.respond(response(run, .admitted, []).encoded())
-            case .unseen where !mayStart && !isContinued(run):
-                call.fail(.notFound, "workflow update was aborted by closing workflow")
-            case .unseen, .unknown: again()
+            case .unseen:
+                // A reset takes the admitted updates along, also those that name the run which it ends.
+                if let next = engine.run(workflowID: run.request.workflowID, in: run.state.namespace),
+                    next.id != run.id,
+                    next.updates.stage(ofUpdate: updateID, engine.rules) != .unknown
+                {
+                    reached("an update follows a reset to its run")
+                    awaitUpdate(
+                        updateID, of: next, until: wanted, by: end, mayStart: mayStart, call, response, again: again)
+                } else if mayStart || isContinued(run) {
+                    again()
+                } else {
+                    call.fail(.notFound, "workflow update was aborted by closing workflow")
+                }
+            case .unknown: again()
             case .accepted, .admitted: return false
             }
             return true

@@ -129,25 +129,19 @@ struct UpdateCalls: NamespaceService {
                 runs.withEvents(of: run, from: eventID, byteCountMax: 0, for: call) { _ = answer(run, nil) }
                 return true
             }
+            if eventID == 0, let next = reset(of: run, having: updateID) {
+                reached("an update follows a reset to its run")
+                awaitUpdate(
+                    updateID, of: next, until: wanted, by: end, mayStart: mayStart, call, response, again: again)
+                return true
+            }
             switch run.updates.stage(ofUpdate: updateID, engine.rules) {
             case .completed(let outcome): call.respond(response(run, .completed, outcome).encoded())
             case .accepted where wanted != .completed: call.respond(response(run, .accepted, []).encoded())
             case .admitted where wanted == .admitted: call.respond(response(run, .admitted, []).encoded())
-            case .unseen:
-                // A reset takes the admitted updates along, also those that name the run which it ends.
-                if let next = engine.run(workflowID: run.request.workflowID, in: run.state.namespace),
-                    next.id != run.id,
-                    next.updates.stage(ofUpdate: updateID, engine.rules) != .unknown
-                {
-                    reached("an update follows a reset to its run")
-                    awaitUpdate(
-                        updateID, of: next, until: wanted, by: end, mayStart: mayStart, call, response, again: again)
-                } else if mayStart || isContinued(run) {
-                    again()
-                } else {
-                    call.fail(.notFound, "workflow update was aborted by closing workflow")
-                }
-            case .unknown: again()
+            case .unseen where !mayStart && !isContinued(run):
+                call.fail(.notFound, "workflow update was aborted by closing workflow")
+            case .unseen, .unknown: again()
             case .accepted, .admitted: return false
             }
             return true
@@ -166,6 +160,14 @@ struct UpdateCalls: NamespaceService {
     private func isContinued(_ run: Execution) -> Bool {
         let newest = engine.run(workflowID: run.request.workflowID, in: run.state.namespace)
         return newest?.id != run.id && newest?.state.firstRunID == run.state.firstRunID
+    }
+
+    /// A reset takes the unfinished updates along, also those that name the run which it ends.
+    private func reset(of run: Execution, having updateID: String) -> Execution? {
+        guard run.state.status == .terminated, isContinued(run),
+            let next = engine.run(workflowID: run.request.workflowID, in: run.state.namespace)
+        else { return nil }
+        return next.updates.stage(ofUpdate: updateID, engine.rules) == .unknown ? nil : next
     }
 
     // MARK: - A start with an update

@@ -11,6 +11,7 @@ extension OperationPart {
     /// The run ends. After a reset, its operations are those of the new run.
     func didClose(_ change: borrowing Change) {
         guard !open.isEmpty else { return }
+        awaitLateResults(change)
         let keeps = change.rules.cancelsOperationsAfterEnd && run.kind == .workflow && run.state.resetRun == 0
         run.state.operations.removeAll { !keeps || !$0.owesCancellation }
         // The timeouts would shorten the attempts, and nobody waits for the result any more.

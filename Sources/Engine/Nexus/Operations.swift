@@ -5,7 +5,7 @@ import RaftoralTemporalMessages
 extension Execution { package var operations: OperationPart { OperationPart(run: self) } }
 
 /// The Nexus operations that a workflow calls. `PendingOperation` decides what happens; this turns it into events.
-/// - State: `operations`, `takenDeliveries`, `operationMemory`.
+/// - State: `operations`, `takenDeliveries`, `lateOperations`, `operationMemory`.
 package struct OperationPart: RunPart {
     package let run: Execution
 
@@ -18,7 +18,7 @@ package struct OperationPart: RunPart {
     var deadline: Int64? { open.isEmpty ? nil : firstOperationDeadline?.milliseconds }
     var neededEventIDs: [Int64] { run.isRunning ? open.compactMap { $0.isStarted ? nil : $0.scheduledEventID } : [] }
     var byteCount: Int {
-        let own = run.kind == .operation ? run.standaloneOperation.byteCount : 0
+        let own = run.kind == .operation ? run.standaloneOperation.byteCount : lateByteCount
         return open.isEmpty ? own : open.reduce(own) { $0 + $1.byteCount }
     }
 
@@ -204,15 +204,18 @@ extension ExecutionMachine {
             reached("a Nexus result from another group arrives twice")
             return true
         }
-        guard run.isRunning, let namespace = run.namespace,
+        let own = scope
+        scope = run.namespace ?? own
+        defer { scope = own }
+        guard run.isRunning, run.namespace != nil,
             let index = run.state.operations.firstIndex(where: { $0.scheduled.requestID == reference.requestID })
         else {
             reached("a Nexus result arrives after its operation is over")
+            if let late = run.operations.lateIndex(ofRequest: reference.requestID) {
+                update(run, &change) { $0.operations.keep(outcome, at: late, $1) }
+            }
             return false
         }
-        let own = scope
-        scope = namespace
-        defer { scope = own }
         update(run, &change) { run, change in
             if deliveryID != 0 { run.operations.didTake(deliveryID) }
             run.operations.step(at: index, &change) { $0.complete(outcome, at: $1) }

@@ -25,8 +25,8 @@ extension Repair {
 }
 
 extension ResetPart {
-    /// For this long the signals of a repaired child wait for the ended runs of its tree, which the same repair may yet reopen.
-    static let awaitedFamilyMilliseconds: Int64 = 60_000
+    /// For this long the signals of a repaired child wait for the ended runs of its tree, which a repair may yet reopen.
+    package static let awaitedFamilyMilliseconds: Int64 = 60_000
 
     /// Nil unless a repair has reset this run before its parent.
     var awaitedFamily: AwaitedFamily? {

@@ -96,6 +96,7 @@ struct Resets {
             run.reportToRemoteSchedule()
             run.updates.inherit(admitted, engine.rules)
             adopt(children, for: run, &change)
+            if !request.resetReapplyExcludeTypes.contains(.nexus) { run.operations.takeLateResults(of: base, &change) }
             run.workflowTask.schedule(&change)
             return .started(run.id.index, runID: run.state.runID, isNew: true)
         }

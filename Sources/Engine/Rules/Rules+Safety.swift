@@ -6,6 +6,8 @@ extension Rules {
     var cancelsChains: Bool { isLevel9 }
     /// The end of a run refuses its admitted updates for good. Before: a later reset of the run carried them out.
     var dropsAbortedUpdates: Bool { isLevel9 }
+    /// An ended caller keeps the results of its Nexus operations. Before: the run of a later reset waited for them without end.
+    var keepsLateResults: Bool { isLevel9 }
     /// One entry pauses, unpauses, resets or changes several activities, and a refusal changes none of them.
     package var controlsActivitiesTogether: Bool { isLevel9 }
     /// A Swift workflow can cancel an activity or a child that it has asked for.

@@ -2338,6 +2338,51 @@ void   raftoral__engine__origin__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__origin__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__late_operation__init
+                     (Raftoral__Engine__LateOperation         *message)
+{
+  static const Raftoral__Engine__LateOperation init_value = RAFTORAL__ENGINE__LATE_OPERATION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__late_operation__get_packed_size
+                     (const Raftoral__Engine__LateOperation *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__late_operation__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__late_operation__pack
+                     (const Raftoral__Engine__LateOperation *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__late_operation__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__late_operation__pack_to_buffer
+                     (const Raftoral__Engine__LateOperation *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__late_operation__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__LateOperation *
+       raftoral__engine__late_operation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__LateOperation *)
+     protobuf_c_message_unpack (&raftoral__engine__late_operation__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__late_operation__free_unpacked
+                     (Raftoral__Engine__LateOperation *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__late_operation__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__failed_activity__init
                      (Raftoral__Engine__FailedActivity         *message)
 {
@@ -10918,6 +10963,57 @@ const ProtobufCMessageDescriptor raftoral__engine__origin__descriptor =
   (ProtobufCMessageInit) raftoral__engine__origin__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__engine__late_operation__field_descriptors[2] =
+{
+  {
+    "request_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__LateOperation, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "outcome",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__LateOperation, outcome),
+    &raftoral__engine__nexus_outcome__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__late_operation__field_indices_by_name[] = {
+  1,   /* field[1] = outcome */
+  0,   /* field[0] = request_id */
+};
+static const ProtobufCIntRange raftoral__engine__late_operation__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__late_operation__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.LateOperation",
+  "LateOperation",
+  "Raftoral__Engine__LateOperation",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__LateOperation),
+  2,
+  raftoral__engine__late_operation__field_descriptors,
+  raftoral__engine__late_operation__field_indices_by_name,
+  1,  raftoral__engine__late_operation__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__late_operation__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__engine__failed_activity__field_descriptors[4] =
 {
   {
@@ -12598,7 +12694,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[70] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[71] =
 {
   {
     "run_id",
@@ -13440,6 +13536,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "late_operations",
+    405,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, n_late_operations),
+    offsetof(Raftoral__Engine__ExecutionState, late_operations),
+    &raftoral__engine__late_operation__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -13474,6 +13582,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   68,   /* field[68] = holds_repaired_activities */
   33,   /* field[33] = inherited_signal_count */
   25,   /* field[25] = last_completion_result */
+  70,   /* field[70] = late_operations */
   48,   /* field[48] = lent_index */
   60,   /* field[60] = limits */
   50,   /* field[50] = lingering_attempts */
@@ -13530,7 +13639,7 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 220, 63 },
   { 310, 64 },
   { 400, 65 },
-  { 0, 70 }
+  { 0, 71 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -13540,7 +13649,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  70,
+  71,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
   15,  raftoral__engine__execution_state__number_ranges,

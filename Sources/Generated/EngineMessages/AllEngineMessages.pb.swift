@@ -75,6 +75,7 @@ package enum AllEngineMessages {
         ListPosition.self,
         Repair.self,
         Origin.self,
+        LateOperation.self,
         FailedActivity.self,
         ForgottenRuns.self,
         ForgottenRun.self,

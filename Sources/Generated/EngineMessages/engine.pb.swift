@@ -3048,7 +3048,7 @@ public struct Repair: ComparedByEncoding {
     public var keptKeyCount: UInt32
     /// No attempt begins until the code has replayed the new history, and still wants it.
     public var holdsActivities: Bool
-    /// The same repair resets the run's parent next.
+    /// The run is a child, and the same repair or job may reset its parent next.
     public var precedesParent: Bool
     /// The latest deadline among the timers that fire at once. A job's consent must be newer.
     public var dueMilliseconds: Int64
@@ -3144,6 +3144,44 @@ extension Origin: ProtobufMessage {
     public func write(to writer: inout FieldWriter) {
         if self.end != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.end)) }
         if !self.runID.isEmpty { writer.text(1, self.runID) }
+    }
+}
+
+/// The handler of a Nexus operation sends its result once. An ended caller keeps it for the run of a repair or a reset.
+public struct LateOperation: ComparedByEncoding {
+    public var requestID: String
+    /// Unset: it has not arrived.
+    public var outcome: Optional<NexusOutcome>
+
+    public init(requestID: String = "", outcome: NexusOutcome? = nil) {
+        self.requestID = requestID
+        self.outcome = outcome
+    }
+}
+
+extension LateOperation: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__LateOperation
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__late_operation__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.LateOperation" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__late_operation__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.LateOperation.request_id"),
+            outcome: try FieldReader.message(raw.pointee.outcome))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.outcome { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.requestID.isEmpty { writer.text(1, self.requestID) }
     }
 }
 
@@ -4240,12 +4278,14 @@ public struct ExecutionState: ComparedByEncoding {
     public var holdsRepairedActivities: Bool
     /// Until then a repair may still reopen the other runs of its tree.
     public var awaitsFamilyMilliseconds: Int64
+    /// That were open when the run failed, timed out or was terminated.
+    public var lateOperations: [LateOperation]
     /// How often entries have changed the run.
     public var transitionCount: Int64
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -4313,6 +4353,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.origins = origins
         self.holdsRepairedActivities = holdsRepairedActivities
         self.awaitsFamilyMilliseconds = awaitsFamilyMilliseconds
+        self.lateOperations = lateOperations
         self.transitionCount = transitionCount
         self.buildPlace = buildPlace
     }
@@ -4419,12 +4460,14 @@ extension ExecutionState: ProtobufMessage {
             origins: try FieldReader.list(raw.pointee.n_origins, raw.pointee.origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.origins") },
             holdsRepairedActivities: raw.pointee.holds_repaired_activities != 0,
             awaitsFamilyMilliseconds: raw.pointee.awaits_family_milliseconds,
+            lateOperations: try FieldReader.list(raw.pointee.n_late_operations, raw.pointee.late_operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.late_operations") },
             transitionCount: raw.pointee.transition_count,
             buildPlace: raw.pointee.build_place)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.lateOperations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(405, since: mark) } }
         if self.awaitsFamilyMilliseconds != 0 { writer.varint(404, UInt64(truncatingIfNeeded: self.awaitsFamilyMilliseconds)) }
         if self.holdsRepairedActivities { writer.varint(403, self.holdsRepairedActivities ? 1 : 0) }
         for element in self.origins.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(402, since: mark) } }

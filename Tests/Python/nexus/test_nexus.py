@@ -94,6 +94,20 @@ def test_a_caller_that_is_reset_gets_the_result_without_a_second_handler(p, ends
     assert not p.describe().pending_nexus_operations
 
 
+def test_a_caller_that_is_reset_gets_the_result_that_came_after_its_end(p):
+    p.run(p.operation())
+    p.signal()
+    p.complete(p.task())
+    task = p.nexus_task()
+    p.start_handler(task)
+    p.accept(task)
+    p.terminate()
+    p.handle(RESULT)
+    wait_for("the caller has refused the callback", lambda: states(p) == [FAILED])
+    reset(p, p.execution, workflow_task_finish_event_id=9)
+    assert p.kinds() == ["scheduled", "started", "completed"]
+
+
 def test_a_result_waits_for_the_end_of_a_workflow_task_that_cancels_the_operation(p):
     start_async(p)
     task = p.task()

@@ -87,6 +87,7 @@ typedef struct Raftoral__Engine__ResetExecution Raftoral__Engine__ResetExecution
 typedef struct Raftoral__Engine__ResetExecution__LastChildRunsEntry Raftoral__Engine__ResetExecution__LastChildRunsEntry;
 typedef struct Raftoral__Engine__Repair Raftoral__Engine__Repair;
 typedef struct Raftoral__Engine__Origin Raftoral__Engine__Origin;
+typedef struct Raftoral__Engine__LateOperation Raftoral__Engine__LateOperation;
 typedef struct Raftoral__Engine__FailedActivity Raftoral__Engine__FailedActivity;
 typedef struct Raftoral__Engine__ResetPiece Raftoral__Engine__ResetPiece;
 typedef struct Raftoral__Engine__ForgottenRuns Raftoral__Engine__ForgottenRuns;
@@ -1991,7 +1992,7 @@ struct  Raftoral__Engine__Repair
    */
   protobuf_c_boolean holds_activities;
   /*
-   * the same repair resets the run's parent next
+   * the run is a child, and the same repair or job may reset its parent next
    */
   protobuf_c_boolean precedes_parent;
   /*
@@ -2019,6 +2020,23 @@ struct  Raftoral__Engine__Origin
 #define RAFTORAL__ENGINE__ORIGIN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__origin__descriptor) \
     , (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * The handler of a Nexus operation sends its result once. An ended caller keeps it for the run of a repair or a reset.
+ */
+struct  Raftoral__Engine__LateOperation
+{
+  ProtobufCMessage base;
+  char *request_id;
+  /*
+   * unset: it has not arrived
+   */
+  Raftoral__Engine__NexusOutcome *outcome;
+};
+#define RAFTORAL__ENGINE__LATE_OPERATION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__late_operation__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
 
 
 /*
@@ -2705,6 +2723,11 @@ struct  Raftoral__Engine__ExecutionState
    */
   int64_t awaits_family_milliseconds;
   /*
+   * that were open when the run failed, timed out or was terminated
+   */
+  size_t n_late_operations;
+  Raftoral__Engine__LateOperation **late_operations;
+  /*
    * how often entries have changed the run
    */
   int64_t transition_count;
@@ -2728,7 +2751,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -4340,6 +4363,25 @@ Raftoral__Engine__Origin *
 void   raftoral__engine__origin__free_unpacked
                      (Raftoral__Engine__Origin *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__LateOperation methods */
+void   raftoral__engine__late_operation__init
+                     (Raftoral__Engine__LateOperation         *message);
+size_t raftoral__engine__late_operation__get_packed_size
+                     (const Raftoral__Engine__LateOperation   *message);
+size_t raftoral__engine__late_operation__pack
+                     (const Raftoral__Engine__LateOperation   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__late_operation__pack_to_buffer
+                     (const Raftoral__Engine__LateOperation   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__LateOperation *
+       raftoral__engine__late_operation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__late_operation__free_unpacked
+                     (Raftoral__Engine__LateOperation *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__FailedActivity methods */
 void   raftoral__engine__failed_activity__init
                      (Raftoral__Engine__FailedActivity         *message);
@@ -5504,6 +5546,9 @@ typedef void (*Raftoral__Engine__Repair_Closure)
 typedef void (*Raftoral__Engine__Origin_Closure)
                  (const Raftoral__Engine__Origin *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__LateOperation_Closure)
+                 (const Raftoral__Engine__LateOperation *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__FailedActivity_Closure)
                  (const Raftoral__Engine__FailedActivity *message,
                   void *closure_data);
@@ -5732,6 +5777,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descr
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__last_child_runs_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__origin__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__late_operation__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__failed_activity__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_piece__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__forgotten_runs__descriptor;

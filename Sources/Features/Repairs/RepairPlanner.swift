@@ -178,7 +178,7 @@ struct RepairPlanner {
             retriedEventIDs: point.retried.filter { $0 < cut.eventID }.ordered(), keptEventIDs: point.kept.ordered(),
             wasRunning: run.isRunning, wasCancelRequested: run.state.isCancelRequested, blankedEventIDs: cut.blankedIDs,
             keptKeyCount: run.isSwiftWorkflow ? point.keptKeyCount(steps, own) : 0,
-            holdsActivities: isInDoubt && !run.isSwiftWorkflow, precedesParent: level > 0,
+            holdsActivities: isInDoubt && !run.isSwiftWorkflow, precedesParent: run.state.parent != nil,
             dueMilliseconds: difference.dueMilliseconds)
         repair.resets.append(reset)
     }
@@ -221,7 +221,8 @@ struct RepairPlanner {
             ])
         }
         plan.add(warnings: [
-            "The parent workflow does not get the new result. If it has failed too, retry the parent instead."
+            "The parent workflow does not get the new result. If it has failed too, retry the parent instead: "
+                + "signals to it wait for that only \(ResetPart.awaitedFamilyMilliseconds / 1_000) s."
         ])
     }
 

@@ -34,7 +34,7 @@ struct RunDifference {
             if point.retried.contains(step.eventID) { checkDecisions(about: step, steps.timeline) }
         }
         for timer in steps.timeline.timers { compare(timer, at: milliseconds) }
-        compareMessages(steps.timeline)
+        compareMessages(steps.timeline, hasEnded: !run.isRunning)
         if !run.isSwiftWorkflow { checkOrderOfMessages(steps.timeline) }
         compareTasks(steps)
         compareStart(of: run, steps)
@@ -112,6 +112,14 @@ struct RunDifference {
                 risk: "The \(step.title) was asked to cancel when its parent ended. It may have undone its work.",
                 of: step)
         }
+        if step.kind == .operation, !step.hasEnded, step.startedID != nil, !run.isRunning,
+            !run.operations.keepsResult(ofRequest: step.requestID)
+        {
+            add(
+                risk:
+                    "The result of \(step.title) may have come after the end, and be lost. The new run would wait for it.",
+                of: step)
+        }
         guard step.kind == .activity || step.hasEnded else { return }
         guard step.cancelRequestID >= point.eventID || point.reason == .choice else {
             return plan.add(.staysFailed, step)
@@ -125,6 +133,9 @@ struct RunDifference {
         checkHandledFailure(behind: step)
         checkProgress(of: step)
         if step.isPaused { add(risk: "The \(step.title) was paused, and would run.", of: step) }
+        if step.kind == .operation, step.startedID != nil, !step.isInDoubt {
+            add(risk: "The \(step.title) had started, and its handler would begin anew, with all its steps.", of: step)
+        }
         guard step.isInDoubt, step.kind != .step else { return }
         if step.kind != .activity {
             add(risk: "The \(step.title) may have taken effect, and would get a new idempotency key.", of: step)
@@ -181,7 +192,7 @@ struct RunDifference {
         }
     }
 
-    private mutating func compareMessages(_ timeline: RunTimeline) {
+    private mutating func compareMessages(_ timeline: RunTimeline, hasEnded: Bool) {
         for signal in timeline.signals where signal.eventID >= point.eventID {
             let item = RepeatedStep(kind: "received signal", name: signal.name, count: 1)
             plan.add(options.dropsSignals ? .lost : .arrivesAgain, item)
@@ -195,6 +206,13 @@ struct RunDifference {
                 add(
                     risk:
                         "The update \(update.name.shortened(to: 100)) was accepted. The new run may reject it, or answer otherwise."
+                )
+            } else if update.answeredID == nil, update.acceptedID != nil {
+                plan.add(.revived, item)
+                guard hasEnded else { continue }
+                add(
+                    risk:
+                        "The caller of update \(update.name.shortened(to: 100)) has heard that it failed. Its handler would continue."
                 )
             } else if update.answeredID ?? 0 >= point.eventID {
                 plan.add(.answeredAgain, item)
@@ -229,10 +247,10 @@ struct RunDifference {
         let tasks = steps.timeline.tasks.filter {
             $0.eventID >= point.eventID && !outcomeIDs.isSuperset(of: $0.newsIDs)
         }
-        guard tasks.count > 1, point.reason != .choice else { return }
-        guard tasks.contains(where: { $0.promptID != nil }) else {
+        guard !tasks.isEmpty, point.reason != .choice else { return }
+        guard tasks.count > 1, tasks.contains(where: { $0.promptID != nil }) else {
             return plan.add(warnings: [
-                "The code had continued after the failure. It gets the later results at once, and draws new random values."
+                "The code decides again on what reached it last, with the current time and new random values."
             ])
         }
         add(

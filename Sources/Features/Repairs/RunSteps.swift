@@ -39,6 +39,8 @@ struct RunStep {
     /// The first run of a child that has started.
     var child: Temporal.WorkflowExecution?
     var isSwiftChild = false
+    /// By which the handler of a Nexus operation reports its result.
+    var requestID = ""
     /// The end of its parent asks this child to cancel itself.
     var isCancelledByEnd = false
 
@@ -130,7 +132,9 @@ struct RunSteps {
                 $0.isSwiftChild = step.taskQueue?.name == Execution.functionQueue
                 $0.isCancelledByEnd = step.parentClosePolicy == .requestCancel
             }
-        case .nexusOperationScheduledEventAttributes(let step): add(.operation, step.operation, step.service, id)
+        case .nexusOperationScheduledEventAttributes(let step):
+            add(.operation, step.operation, step.service, id)
+            change(id) { $0.requestID = step.requestID }
         case .signalExternalWorkflowExecutionInitiatedEventAttributes(let step): add(.signal, step.signalName, "", id)
         case .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(let step):
             add(.cancellation, step.workflowExecution?.workflowID ?? "", "", id)

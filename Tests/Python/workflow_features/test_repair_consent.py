@@ -9,6 +9,7 @@ import pytest
 
 from support.nodes import Processes, wait_for
 from support.temporal_player import LONG, SHORT, Player, command, payload, payloads
+from temporal_api.temporal_scenes import answer_update, update_messages, update_request
 
 ONCE = {"retry_policy": {"maximum_attempts": 1}}
 DOWN = {"message": "the bank is down", "application_failure_info": {"non_retryable": True}}
@@ -358,3 +359,50 @@ def test_the_signal_of_a_repaired_child_reaches_its_repaired_parent(order, names
     order.repair(allows_repeats=True)
     wait_for("the signal has its answer", lambda: {"external_workflow_execution_signaled", "signal_external_workflow_execution_failed"} & set(child.kinds()))
     assert "workflow_execution_signaled" in order.kinds()
+
+
+def test_the_signal_of_a_child_that_is_repaired_first_waits_for_its_parent(order):
+    child = Order(order.node, order.processes, f"{order.name}/child")
+    order.run(command("start_child_workflow_execution", workflow_id=child.name, workflow_type={"name": "Delivery"}, task_queue=child.queue))
+    child.decide()
+    order.terminate()
+    child.history(having="workflow_execution_terminated")
+    child.repair(allows_repeats=True)
+    child.decide(command("signal_external_workflow_execution", execution=order.execution, signal_name="done"))
+    order.repair()
+    wait_for("the signal has its answer", lambda: {"external_workflow_execution_signaled", "signal_external_workflow_execution_failed"} & set(child.kinds()))
+    assert "workflow_execution_signaled" in order.kinds()
+
+
+def test_the_preview_says_that_the_code_decides_again_on_a_result(order):
+    order.run(order.step("pay"), order.step("quote"))
+    tasks = order.take(2)
+    order.fail(tasks["pay"])
+    order.finish(tasks["quote"])
+    order.give_up()
+    assert any("the current time" in warning for warning in order.plan().warnings)
+
+
+def accept_update(order):
+    """Returns the waiting call, and the messages that would answer it."""
+    order.run()
+    waiting = order.begin("UpdateWorkflowExecution", **update_request(order, "u", until="COMPLETED"))
+    task = order.task()
+    answer_update(order, task, update_messages(task, "accept"))
+    return waiting, update_messages(task, "answer")
+
+
+def test_the_caller_of_an_accepted_update_gets_its_outcome_from_the_run_of_a_reset(order):
+    waiting, answer = accept_update(order)
+    order.signal()
+    order.decide()
+    order.call("ResetWorkflowExecution", workflow_execution=order.execution, reason="again", workflow_task_finish_event_id=len(order.kinds()))
+    answer_update(order, order.task(), answer)
+    assert waiting.response().outcome.WhichOneof("value") == "success"
+
+
+def test_an_update_whose_caller_has_heard_of_its_failure_needs_consent(order):
+    waiting, _ = accept_update(order)
+    order.terminate()
+    assert waiting.response().outcome.HasField("failure")
+    assert list(order.plan().risks) == ["The caller of update add has heard that it failed. Its handler would continue."]

@@ -111,8 +111,10 @@ FAILURES = {
 @pytest.mark.parametrize("shape", FAILURES)
 def test_a_failed_run_completes_with_each_step_once(shop, shape):
     shop.fail(shape, shape)
-    assert bool(shop.plan(shape).obstacle) == (shape == "compensated")
-    plan = shop.repair(shape, allows_repeats=shape == "compensated").plan
+    # The handler of the operation begins anew, with whatever steps it had completed.
+    needs_consent = shape in ("compensated", "operation")
+    assert bool(shop.plan(shape).obstacle) == needs_consent
+    plan = shop.repair(shape, allows_repeats=needs_consent).plan
     assert (" ".join(step.name for step in plan.repeated_steps), shop.steps(shape)) == FAILURES[shape]
     assert any("not undone" in warning for warning in plan.warnings) == (shape == "compensated")
 

@@ -82,7 +82,11 @@ package final class Auditor {
 
     /// A restore or a promotion has lost the last moments of the cluster. What happened in them may happen again.
     package func timeHasGoneBack() {
-        for call in calls { call.mustAct = false }
+        for call in calls {
+            call.mustAct = false
+            // What has refused the call may be undone, while the call itself is in the backup.
+            call.willSend()
+        }
         // A deletion may be undone, or be in the backup.
         for run in savedRuns { incompleteIDs.insert(run.workflowID) }
         (attempts, readings, knownRuns, savedRuns) = ([], [], [:], [])

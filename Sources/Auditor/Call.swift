@@ -81,9 +81,17 @@ package struct Decision {
     let digest: HistoryDigest
     /// The events that its commands must cause, of those that begin steps.
     let steps: [Temporal.EventType]
+    let closePolicies: [Temporal.ParentClosePolicy]
 
     package init(digest: HistoryDigest, commands: [Temporal.Command.Attributes]) {
         self.digest = digest
+        closePolicies = commands.compactMap {
+            if case .startChildWorkflowExecutionCommandAttributes(let child) = $0 {
+                child.parentClosePolicy
+            } else {
+                nil
+            }
+        }
         steps = commands.compactMap {
             switch $0 {
             case .scheduleActivityTaskCommandAttributes: .activityTaskScheduled

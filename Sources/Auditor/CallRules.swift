@@ -9,7 +9,9 @@ extension Auditor {
         for call in calls {
             let traces = evidence.traces(of: call.effect)
             if call.isRefused, let trace = traces.first {
-                report(.refusedNeverActs, "\(call.effect) is in \(trace.run.name)")
+                report(
+                    .refusedNeverActs,
+                    "\(call.effect) is in \(trace.run.name)")
             }
             if traces.isEmpty, call.mustAct, call.acknowledgedAt != nil, let id = call.workflowID,
                 !incompleteIDs.contains(id)
@@ -19,7 +21,7 @@ extension Auditor {
             for (place, later) in traces.enumerated() {
                 for earlier in traces[..<place] where isDoubled(call, earlier, later, evidence) {
                     report(
-                        call.effect.kind == .update ? .updatesActOnce : .actsOnce,
+                        rule(against: call, actingIn: earlier.run, later.run),
                         "\(call.effect), sent \(call.sentCount) times, is event \(earlier.event.eventID) of "
                             + "\(earlier.run.name), and event \(later.event.eventID) of run \(later.run.runID)")
                 }
@@ -27,6 +29,10 @@ extension Auditor {
             if call.keepsSignals { for trace in traces { checkSignals(keptBy: trace.run, evidence) } }
         }
         checkReadings(evidence)
+    }
+
+    private func rule(against call: Call, actingIn first: Run, _ second: Run) -> Rule {
+        call.effect.kind == .update && call.sentCount > 1 && first.runID != second.runID ? .updatesActOnce : .actsOnce
     }
 
     /// A repetition may act again where the cluster no longer remembers the id of its request, as the manual states.
@@ -74,6 +80,7 @@ extension Auditor {
         for reading in readings {
             for call in calls where call.effect.kind == .signal && !reading.signals.contains(call.effect.tag) {
                 guard let time = call.acknowledgedAt, time < reading.askedAt, call.mustAct, call.sentCount == 1,
+                    call.workflowID != nil,
                     let trace = evidence.traces(of: call.effect).first(where: { $0.run.runID == reading.runID }),
                     !revivedIDs.contains(trace.run.workflowID)
                 else { continue }

@@ -29,8 +29,8 @@ extension Auditor {
 
     /// A reset may revive an ended action beside the next one, but no action may begin beside an open run.
     func checkSchedule(_ evidence: Evidence) {
-        guard let prefix = exclusiveSchedule else { return }
-        let runs = evidence.runs.filter { $0.workflowID.hasPrefix(prefix) && !revivedIDs.contains($0.workflowID) }
+        guard let prefix = exclusiveSchedule, !incompleteIDs.contains(where: { $0.hasPrefix(prefix) }) else { return }
+        let runs = evidence.runs.filter { $0.workflowID.hasPrefix(prefix) }
         let actions = runs.filter { $0.beginsChain && $0.tag == Self.scheduledTag }
         let chains = Set(actions.map(\.runID))
         for (place, action) in actions.enumerated() {

@@ -3,7 +3,7 @@ import RaftoralTemporalMessages
 // Messages: what workflows have sent each other. A worker tags each message and child with a number that only rises.
 extension Auditor {
     func checkMessages(_ evidence: Evidence) {
-        var arrivals: [[String]: [(number: Int, trace: Evidence.Trace)]] = [:]
+        var arrivals: [[String]: [(number: Int, trace: Evidence.Trace, sender: Run)]] = [:]
         for run in evidence.runs where !revivedIDs.contains(run.workflowID) {
             for step in run.steps {
                 guard let signal = step.signal, let receiver = signal.workflowExecution?.workflowID,
@@ -25,13 +25,20 @@ extension Auditor {
                 }
                 guard !run.isCopied(step.begin), let trace = own.first, let number = Int(signal.signalName.dropFirst())
                 else { continue }
-                arrivals[[run.workflowID, receiver], default: []].append((number, trace))
+                arrivals[[run.workflowID, receiver], default: []].append((number, trace, run))
             }
         }
         for (pair, messages) in arrivals.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) {
             let sent = messages.sorted { $0.number < $1.number }
             for (first, second) in zip(sent, sent.dropFirst()) where second.trace.precedes(first.trace) {
-                report(.messagesKeepOrder, "from \(pair[0]) to \(pair[1]), \(second.number) overtakes \(first.number)")
+                let isOneChain =
+                    first.sender.runID == second.sender.runID
+                    || first.sender.start.firstExecutionRunID == second.sender.start.firstExecutionRunID
+                        && evidence.runs(of: pair[0]).allSatisfy { $0.origin == nil }
+                report(
+                    isOneChain ? .messagesKeepOrder : .chainsKeepOrder,
+                    "signal w\(second.number) of \(second.sender.name) overtakes w\(first.number) in \(second.trace.run.name)"
+                )
             }
         }
     }

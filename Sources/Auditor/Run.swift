@@ -68,14 +68,33 @@ package struct Run {
         }
     }
 
-    var name: String { "run \(runID) of \(workflowID)" }
+    package var name: String { "run \(runID) of \(workflowID)" }
     /// The first word of its input says which call, parent or schedule has begun its chain.
     var tag: String { Self.tag(inInput: start.input) }
     var beginsChain: Bool { origin == nil && start.continuedExecutionRunID.isEmpty }
     var beginTime: Int64 { origin?.time ?? events.first?.time ?? 0 }
     package var isOpen: Bool { end == nil }
 
-    static func tag(inInput input: [UInt8]) -> String { String(Temporal.text(of: input).prefix { $0 != " " }) }
+    /// Its code runs in the nodes, without workflow tasks.
+    package var isOfSwift: Bool { start.taskQueue?.name == "raftoral/functions" }
+
+    /// A line for each event that does not just begin a task.
+    package var summary: [String] {
+        events.filter { $0.eventType != .workflowTaskScheduled && $0.eventType != .workflowTaskStarted }.map { event in
+            let step = Step(begin: event)
+            let tags: [String?] = [
+                Effect(of: event)?.tag, step.signal?.signalName, step.child.map { Temporal.text(of: $0.input) },
+                step.activity?.activityID, event.endedEventID.map { "of \($0)" },
+            ]
+            let subject = tags.compactMap { $0 }.joined()
+            return "\(event.time % 1_000_000) ms  \(event.eventID) \(event.eventType) \(subject)"
+        }
+    }
+
+    /// The input of a Swift workflow is in quotes.
+    static func tag(inInput input: [UInt8]) -> String {
+        String(Temporal.text(of: input).drop { $0 == "\"" }.prefix { $0 != " " })
+    }
 
     var end: Temporal.HistoryEvent? {
         switch events.last?.eventType {

@@ -56,12 +56,12 @@ extension Auditor {
                 if decision.digest != digest {
                     report(.decisionsFollowHistory, "event \(event.eventID) of \(run.name) rests on other events")
                 }
-                let found = run.events[(place + 1)...].prefix { !$0.isOfWorkflowTask }
-                    .filter(Decision.isEffectOfCommand).map(\.eventType)
-                guard found != decision.steps else { continue }
-                report(
-                    .commandsAreRecorded,
-                    "event \(event.eventID) of \(run.name) is followed by \(found), not by \(decision.steps)")
+                let effects = run.events[(place + 1)...].prefix { !$0.isOfWorkflowTask }.filter(
+                    Decision.isEffectOfCommand)
+                let policies = effects.compactMap { Run.Step(begin: $0).child?.parentClosePolicy }
+                guard effects.map(\.eventType) != decision.steps || policies != decision.closePolicies else { continue }
+                let asked = decision.steps.map { "\($0)" } + decision.closePolicies.map { "\($0)" }
+                report(.commandsAreRecorded, "event \(event.eventID) of \(run.name) is not followed by \(asked)")
             }
         }
     }

@@ -22,7 +22,9 @@ extension Auditor {
         let open = evidence.runs.filter(\.isOpen)
         let isFull = limit.map { open.count(where: \.hasHadTask) >= $0 } ?? false
         return open.flatMap { run in
-            (isFull && !run.hasHadTask ? [] : ownWaits(of: run, evidence)) + waitsForClosePolicy(of: run, evidence)
+            if run.isOfSwift { return waits(ofSwift: run) }
+            return (isFull && !run.hasHadTask ? [] : ownWaits(of: run, evidence))
+                + waitsForClosePolicy(of: run, evidence)
         }
     }
 
@@ -42,6 +44,12 @@ extension Auditor {
             }
         }
         return waits
+    }
+
+    private func waits(ofSwift run: Run) -> [Wait] {
+        let timers = run.steps.filter { $0.end == nil }.map { Wait(run, for: "the end of event \($0.begin.eventID)") }
+        let isCancelled = run.events.contains { $0.eventType == .workflowExecutionCancelRequested }
+        return timers + (isCancelled ? [Wait(run, for: "its cancellation")] : [])
     }
 
     /// An operator's reset of either side may outlast the policy.

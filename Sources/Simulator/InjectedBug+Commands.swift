@@ -4,11 +4,6 @@ import RaftoralTemporalMessages
 // Bugs by which the engine overlooks a part of a command. Each scripted scenario has to catch one by its own rule.
 extension InjectedBug {
     static let ofCommands: [InjectedBug] = [
-        workerCommandBug("children outlive their parent", .children, ChildScenario.rule) {
-            guard case .startChildWorkflowExecutionCommandAttributes(var child) = $0 else { return $0 }
-            child.parentClosePolicy = .abandon
-            return .startChildWorkflowExecutionCommandAttributes(child)
-        },
         workerCommandBug("activities do not hear of their cancellation", .cancellation, CancellationScenario.rule) {
             if case .requestCancelActivityTaskCommandAttributes = $0 { nil } else { $0 }
         },
@@ -23,11 +18,6 @@ extension InjectedBug {
             guard case .reset(var reset) = $0 else { return $0 }
             reset.request.requestID = ""
             return .reset(reset)
-        },
-        commandBug("a repeated signal with a start counts again", .withStart, WithStartScenario.rule) {
-            guard case .start(var start) = $0, start.signal != nil else { return $0 }
-            start.signal?.requestID = ""
-            return .start(start)
         },
         commandBug("a reset ends the pause of an activity", .controls, ControlScenario.rule) {
             guard case .resetActivity(var reset) = $0 else { return $0 }
@@ -107,12 +97,18 @@ extension InjectedBug {
         return bug
     }
 
-    /// - Parameter distort: returns nil to drop the command of the worker.
     private static func workerCommandBug(
         _ name: String, _ kind: ScenarioKind, _ rule: String,
         _ distort: @escaping @Sendable (Temporal.Command.Attributes) -> Temporal.Command.Attributes?
     ) -> InjectedBug {
-        commandBug(name, kind, rule) { command in
+        commandBug(name, kind, rule, distortingCommands(distort))
+    }
+
+    /// - Parameter distort: returns nil to drop the command of the worker.
+    static func distortingCommands(
+        _ distort: @escaping @Sendable (Temporal.Command.Attributes) -> Temporal.Command.Attributes?
+    ) -> @Sendable (ExecutionCommand) -> ExecutionCommand {
+        { command in
             guard case .completeWorkflowTask(var completion) = command else { return command }
             completion.request.commands = completion.request.commands.compactMap {
                 $0.attributes.flatMap(distort).map { Temporal.Command(attributes: $0) }

@@ -14,6 +14,8 @@ public struct InjectedBug: Sendable {
     public var faultSeconds: UInt64
     /// The rule that has to catch the bug; nil if any rule may.
     package var rule: String?
+    /// A known fault may break the same rule, so the seed has to keep that rule without the bug.
+    package var needsControl = false
     private var weights: [Fault.Kind: Int]
     private var inject: @Sendable (inout SimulationOptions) -> Void
 
@@ -75,7 +77,7 @@ public struct InjectedBug: Sendable {
     ]
 
     public static let all: [InjectedBug] = [
-        ofNodes, ofCommands, ofOperations, ofFailovers, ofFounding, ofGroups, ofGroupFailovers, ofShards,
+        ofNodes, ofCommands, ofOperations, ofFailovers, ofFounding, ofGroups, ofGroupFailovers, ofShards, ofPlans,
     ].flatMap { $0 }
 
     private static let ofNodes: [InjectedBug] = [
@@ -125,7 +127,6 @@ public struct InjectedBug: Sendable {
         scenarioBug("signals keep a run from ending", .neverProtectsTasks, .signals),
         scenarioBug("a run forgets the signals of the run before it", .forgetsSignalsOfEarlierRuns, .signals),
         scenarioBug("an update breaks one task after the other", .keepsBreakingUpdates, .updates),
-        scenarioBug("workers get the activities of a paused run", .ignoresPauses, .pause),
         scenarioBug("a repeated start begins another activity", .forgetsActivityStarts, .activities),
         scenarioBug("attempts of an operation differ in their request ids", .changesRequestIDs, .nexus),
         scenarioBug("callbacks are lost at continue-as-new", .forgetsCallbacks, .nexus),

@@ -36,7 +36,7 @@ extension SimulationOutcome {
 
     /// What is to be known of a failed run: the rule, its faults but for those in `leftOut`, the last events of each machine.
     public func report(leftOut: Set<Int> = []) -> String {
-        var lines = ["", "seed \(seed) failed: \(violation.map(\.description) ?? "")"]
+        var lines = ["", violation.map { "seed \(seed) failed: \($0)" } ?? "what has happened:"]
         lines.append(examined == nil ? "  faults, by their time after the first:" : "  the plan, for --plan:")
         lines += examined?.plan.description.split(separator: "\n").map { "    " + $0 } ?? []
         for (index, fault) in schedule.enumerated() where !leftOut.contains(index) { lines.append("    \(fault)") }

@@ -12,7 +12,7 @@ struct Coverage {
     static func line(of outcome: SimulationOutcome, marks: Set<String>) -> String {
         let kinds: [(String, Set<String>)] = [
             ("mark", marks), ("pair", outcome.examined?.meetings ?? []),
-            ("expected", Set(outcome.examined?.expectedFailures ?? [])),
+            ("method", outcome.examined?.methods ?? []), ("expected", Set(outcome.examined?.expectedFailures ?? [])),
         ]
         return prefix + kinds.flatMap { kind, names in names.sorted().map { "\(kind) \($0)" } }.joined(separator: "|")
     }
@@ -37,7 +37,11 @@ struct Coverage {
                 "\(all.count - missed.count) of \(all.count) \(kind == "mark" ? "marks" : "pairs of features") \(verb)")
             if inDetail { lines += missed.map { "  never \(verb): \($0)" } }
         }
+        guard inDetail else { return lines }
         return lines
+            + ExaminationReport.allMethods.filter { counts["method \($0)"] == nil }.map {
+                "  no action has succeeded with \($0)"
+            }
     }
 
     /// The names in the calls of `reached`, from the sources that this program was built from.

@@ -2,7 +2,8 @@ import RaftoralSimulator
 
 /// Runs the plan of each seed on bare engines, without and with delays. Prints each finding, and a shrunk plan for the first one
 /// of each rule. Returns false if there is any.
-func reportOracle(seeds: Range<UInt64>) -> Bool {
+/// - Parameter isStrict: a known fault of an open issue counts, too.
+func reportOracle(seeds: Range<UInt64>, isStrict: Bool) -> Bool {
     var shownRules: Set<String> = []
     for delaysMessages in [false, true] {
         let mode = delaysMessages ? "with delays" : "without delays"
@@ -13,8 +14,9 @@ func reportOracle(seeds: Range<UInt64>) -> Bool {
             let result = compareShards(plan, seed: seed, delaysMessages: delaysMessages)
             seconds += Cost.processorSeconds - before
             callCount += result.callCount
-            if result.findings.isEmpty { passedCount += 1 }
-            for finding in result.findings {
+            let findings = result.findings.filter { isStrict || $0.expectedFailures(in: plan).isEmpty }
+            if findings.isEmpty { passedCount += 1 }
+            for finding in findings {
                 say("seed \(seed), \(mode): \(finding.rule): \(finding.detail)")
                 guard shownRules.insert("\(finding.rule)").inserted else { continue }
                 let shrunk = shrinkOraclePlan(plan, breaking: finding, seed: seed, delaysMessages: delaysMessages)

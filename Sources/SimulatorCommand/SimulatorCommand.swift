@@ -40,6 +40,9 @@ struct SimulatorCommand: ProgramCommand {
     @Option(help: "Carry out the plan in this file, as a failure prints it. The seed decides the timing.")
     var plan: String?
 
+    @Flag(help: "Compare shards with one group on bare engines, without Raft and HTTP/2.")
+    var oracle = false
+
     @Flag(help: "Let a known fault of an open issue fail its seed.")
     var strict = false
 
@@ -147,7 +150,7 @@ struct SimulatorCommand: ProgramCommand {
 
     mutating func run() throws {
         let first = seed ?? (speed ? 1 : UInt64.random(in: 0..<1 << 40))
-        if let injected { return try runInjected(InjectedBug.all[injected], first) }
+        if let injected { return try runInjected(Self.bugs[injected], first) }
         if injectedBugs { return try huntInjected() }
         if scale {
             guard
@@ -160,6 +163,10 @@ struct SimulatorCommand: ProgramCommand {
         }
         let count = self.count ?? (speed ? UInt64(processCount) : 1)
         if !inProcess { say("seeds \(first) to \(first + count - 1)") }
+        if oracle {
+            guard reportOracle(seeds: first..<first + count, isStrict: strict) else { throw ExitCode.failure }
+            return
+        }
         if speed, !inProcess {
             say("load: \(nodes) nodes; every second one workflow of three steps is started and its result awaited")
         }
@@ -188,7 +195,7 @@ struct SimulatorCommand: ProgramCommand {
         if events { options.traceSink = { say($0) } }
         options.expectsFailures = !strict
         options.plan = givenPlan
-        if plan == nil, audited ?? (!features.isEmpty || !choosesOtherWork && seed % 4 == 9) {
+        if plan == nil, audited ?? (!features.isEmpty || !choosesOtherWork && seed % 4 != 0) {
             let chosen = features.split(separator: ",").compactMap { Feature(rawValue: String($0)) }
             options.drawPlan(features: chosen.isEmpty ? nil : Set(chosen), groups: shards ?? groups)
         }
@@ -251,7 +258,10 @@ struct SimulatorCommand: ProgramCommand {
             say(Coverage.line(of: outcome, marks: marks))
             marks = []
             say(outcome.line)
-            if outcome.isPassed { continue }
+            if outcome.isPassed {
+                if plan != nil { say(outcome.report()) }
+                continue
+            }
             failed += 1
             if minimise {
                 say("seed \(seed) fails; looking for what it takes …")
@@ -303,8 +313,11 @@ struct SimulatorCommand: ProgramCommand {
 
     // MARK: - Injected mistakes
 
+    private static let bugs = InjectedBug.all + InjectedBug.uncaught
+
     private func runInjected(_ bug: InjectedBug, _ seed: UInt64) throws {
         var options = bug.options(seed: seed)
+        options.plan = givenPlan ?? options.plan
         if control {
             (options.bugs, options.nodeBugs, options.coreBugs, options.archiveBugs) = ([], [], [], [])
             (options.distortion, options.storeDistortion) = (nil, nil)
@@ -320,7 +333,9 @@ struct SimulatorCommand: ProgramCommand {
     }
 
     private func huntInjected() throws {
-        let bugs = InjectedBug.all.enumerated().filter { only.isEmpty || $0.element.name.contains(only) }
+        let bugs = Self.bugs.enumerated().filter {
+            only.isEmpty ? $0.offset < InjectedBug.all.count : $0.element.name.contains(only)
+        }
         let missed = Counter()
         let next = Counter()
         DispatchQueue.concurrentPerform(iterations: min(processCount, bugs.count)) { [seed] _ in
@@ -344,9 +359,15 @@ struct SimulatorCommand: ProgramCommand {
     private static func hunt(_ number: Int, _ seeds: Range<UInt64>) -> (seed: UInt64, rule: String)? {
         for seed in seeds {
             var rule = ""
-            let result = Child.run(["--injected", "\(number)", "--seed", "\(seed)"]) { rule = $0 }
+            let arguments = ["--injected", "\(number)", "--seed", "\(seed)"]
+            let result = Child.run(arguments) { rule = $0 }
             if result.isSuccess { continue }
-            if let required = InjectedBug.all[number].rule, !rule.hasPrefix("\(required) |") { continue }
+            if let required = bugs[number].rule {
+                guard rule.hasPrefix("\(required) |") else { continue }
+                var own = ""
+                if bugs[number].needsControl { _ = Child.run(arguments + ["--control"]) { own = $0 } }
+                if own.hasPrefix("\(required) |") { continue }
+            }
             if rule.isEmpty {
                 rule = "the program's own invariant | \(result.brokenPlace ?? result.ending)"
             }

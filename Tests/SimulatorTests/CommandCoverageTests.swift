@@ -29,6 +29,10 @@ final class CommandCoverageTests: XCTestCase {
             options.faultSeconds = 6
             options.playCalmly(kind)
             let statistics = run(options, "\(kind)")
+            guard kind.features.isEmpty else {
+                XCTAssertGreaterThan(statistics.executionsStarted, 1, "\(kind)")
+                continue
+            }
             XCTAssertGreaterThan(statistics.scenarios, 1, "\(kind)")
             // Refused signals and starts count as a disturbance, and these scenarios have no rule with a time.
             if kind != .signals, kind != .quotas, kind != .move {

@@ -141,17 +141,22 @@ final class SimulationTests: XCTestCase {
 
     /// Dictionaries and sets are ordered differently in each process: whatever goes through them unsorted shows here.
     func testTwoProcessesTakeTheSameCourse() throws {
-        for seed in [3, 5, 52] {
-            let hashes = try (0..<2).map { _ in try traceLine(seed: seed) }
+        let runs =
+            [3, 5, 52].map { "--seed \($0) --seconds 20" } + ["--seed 1 --features \(Self.allFeatures) --shards"]
+        for arguments in runs {
+            let hashes = try (0..<2).map { _ in try traceLine(arguments) }
             XCTAssertTrue(hashes[0].contains("trace "), hashes[0])
             XCTAssertEqual(hashes[0], hashes[1])
         }
     }
 
-    private func traceLine(seed: Int) throws -> String {
+    private static let allFeatures = Feature.allCases.filter { $0 != .lastingFaults }.map(\.rawValue).joined(
+        separator: ",")
+
+    private func traceLine(_ arguments: String) throws -> String {
         let process = Process()
         process.executableURL = Bundle(for: Self.self).bundleURL.appendingPathComponent("raftoral-sim")
-        process.arguments = ["--seed", "\(seed)", "--seconds", "20", "--trace"]
+        process.arguments = arguments.components(separatedBy: " ") + ["--trace"]
         let output = Pipe()
         process.standardOutput = output
         try process.run()

@@ -32,10 +32,14 @@ extension Action {
             ], reset),
         client("repairRun", .repairs, weight: 5, [.id, .word(["safely", "safely", "withRepeats", "decidingAgain"])]) {
             clients, step in
+            // The history of a Swift run does not show where a repair has begun.
+            guard let run = await clients.run(.init(workflowID: clients.workflowID(step)), step), !run.isOfSwift else {
+                return
+            }
             let call = clients.call(.reset, step)
             (call.keepsSignals, call.keepsSteps) = (true, step[1] == "safely")
             let request = RepairRunRequest(
-                workflowID: clients.workflowID(step), allowsRepeats: step[1] == "withRepeats", reason: step.tag,
+                workflowID: run.workflowID, run: run.runID, allowsRepeats: step[1] == "withRepeats", reason: step.tag,
                 requestID: step.tag, decidesAgain: step[1] == "decidingAgain")
             // It may have repaired children before it is refused.
             call.willSend()
@@ -61,7 +65,7 @@ extension Action {
             ],
             startBatch),
         client(
-            "createSchedule", .schedules, weight: 2,
+            "createSchedule", .schedules, rarely: .init(counts: 1...1, percents: 0...5),
             [.word(["skip", "skip", "bufferOne", "allowAll", "cancelOther", "terminateOther"]), .order]
         ) { clients, step in
             let request = Temporal.CreateScheduleRequest(
@@ -73,11 +77,30 @@ extension Action {
         {
             await changeSchedule($0, $1)
         },
-        client("limit", .limits, weight: 1, [.word(["1", "2", "3", "none"])]) { clients, step in
+        // What dashboards and operators read beside all that. Any answer will do, but no node may stop.
+        client("look", .workflows, weight: 3, [.id, .word(["status", "queue", "list", "count", "description"])]) {
+            clients, step in
+            let (id, query) = (clients.workflowID(step), "ExecutionStatus = 'Running'")
+            switch step[1] {
+            case "queue":
+                let request = Temporal.DescribeTaskQueueRequest(
+                    namespace: defaultNamespace, taskQueue: .init(name: WorkflowCode.queue), reportStats: true)
+                _ = await clients.read(request, step)
+            case "list":
+                _ = await clients.read(
+                    Temporal.ListWorkflowExecutionsRequest(namespace: defaultNamespace, query: query), step)
+            case "count":
+                _ = await clients.read(
+                    Temporal.CountWorkflowExecutionsRequest(namespace: defaultNamespace, query: query), step)
+            case "description": _ = await clients.run(.init(workflowID: id), step)
+            default: _ = await clients.read(GetOverviewRequest(), step)
+            }
+        },
+        client("limit", .limits, rarely: .init(counts: 1...3), [.word(["1", "2", "2", "3", "none"])]) { clients, step in
             let limit = RunningLimit(type: workflowType, count: UInt32(step[0]) ?? 1)
             await clients.write(SetLimitRequest(limit: limit, removes: step[0] == "none"), step)
         },
-        client("rate", .limits, weight: 1, [.word(["20", "5"])]) { clients, step in
+        client("rate", .limits, rarely: .init(counts: 0...1), [.word(["20", "5"])]) { clients, step in
             let request = Temporal.UpdateTaskQueueConfigRequest(
                 namespace: defaultNamespace, taskQueue: WorkflowCode.queue, taskQueueType: .activity,
                 updateQueueRateLimit: .init(rateLimit: .init(requestsPerSecond: Float(step[0]) ?? 1)))

@@ -28,7 +28,8 @@ extension Action {
                 try await tools.releaseHeldRuns()
             }
         },
-        client("moveAndUndo", .moves, weight: 3, [.id, .word(["10", "300", "2000"])]) { clients, step in
+        client("moveAndUndo", .moves, rarely: .init(counts: 2...6), [.startedID, .word(["10", "300", "2000"])]) {
+            clients, step in
             await clients.transfer(step) { tools in
                 let era = clients.era
                 let isMoved = (try? await tools.export(isMove: true)) != nil

@@ -14,7 +14,7 @@ extension Action {
     private static let target = Parameter.word(["current", "current", "current", "raftoral", "newest", "previous"])
 
     static let ofWorkflows: [Action] = [
-        client("start", .workflows, weight: 10, [.id, option, conflict, .order]) { clients, step in
+        client("start", .workflows, weight: 10, [.startedID, option, conflict, .order]) { clients, step in
             var request = clients.startRequest(step, orders: step.rest(from: 3))
             switch step[2] {
             case "useExisting": request.workflowIDConflictPolicy = .useExisting
@@ -25,6 +25,15 @@ extension Action {
             let call = clients.call(.start, step)
             call.mustAct = step[2] != "useExisting"
             let runID = await clients.write(request, step, noting: [call])?.runID
+            clients.outside.hear(of: runID ?? "", of: request.workflowID)
+        },
+        client("startSwift", .swift, weight: 8, [.startedID, conflict]) { clients, step in
+            let request = StartWorkflowRequest(
+                workflowID: clients.workflowID(step), type: SwiftCode.type,
+                input: .init(data: Array("\"\(step.tag) \"".utf8)),
+                requestID: step.tag,
+                options: .init(idConflict: step[1] == "terminateExisting" ? .terminateExisting : .fail))
+            let runID = await clients.write(request, step, noting: [clients.call(.start, step)])?.runUUID
             clients.outside.hear(of: runID ?? "", of: request.workflowID)
         },
         client("signal", .workflows, weight: 16, [.id, target, .order]) { clients, step in
@@ -42,7 +51,7 @@ extension Action {
                 input: Temporal.payloads(text: text), requestID: step.tag)
             await clients.write(request, step, noting: calls)
         },
-        client("signalWithStart", .workflows, weight: 10, [.id, option, .order]) { clients, step in
+        client("signalWithStart", .workflows, weight: 10, [.startedID, option, .order]) { clients, step in
             let start = clients.startRequest(step, orders: "idle")
             let request = Temporal.SignalWithStartWorkflowExecutionRequest(
                 namespace: defaultNamespace, workflowID: start.workflowID, workflowType: start.workflowType,
@@ -68,7 +77,7 @@ extension Action {
             // An SDK sends an update again until it is accepted.
             await clients.write(updateRequest(run, step), step, noting: calls) { $0.stage != .admitted }
         },
-        client("updateWithStart", .updates, weight: 6, [.id, option, .order]) { clients, step in
+        client("updateWithStart", .updates, weight: 6, [.startedID, option, .order]) { clients, step in
             var start = clients.startRequest(step, orders: "idle")
             (start.workflowIDConflictPolicy, start.cronSchedule, start.workflowStartDelay) = (.useExisting, "", nil)
             let update = updateRequest(.init(workflowID: start.workflowID), step)
@@ -126,7 +135,10 @@ extension Action {
             let run = Temporal.WorkflowExecution(workflowID: clients.workflowID(step))
             await clients.write(Temporal.ResetStickyTaskQueueRequest(namespace: defaultNamespace, execution: run), step)
         },
-        client("repeat", .repetitions, weight: 8, [.earlierStep]) { await $0.repeatWrites(ofStep: Int($1[0]) ?? 0) },
+        client("repeat", .repetitions, weight: 8, [.earlierStep, .word(["0", "0", "100", "1000"])]) { clients, step in
+            await clients.caller.sleep(milliseconds: UInt64(step[1]) ?? 0)
+            await clients.repeatWrites(ofStep: Int(step[0]) ?? 0)
+        },
     ]
 
     private static func updateRequest(_ run: Temporal.WorkflowExecution, _ step: Plan.Step)
@@ -140,24 +152,23 @@ extension Action {
 }
 
 extension Temporal.StartWorkflowExecutionRequest {
-    init(ordered id: String, type: String = Action.workflowType, tag: String, orders: String) {
+    init(ordered id: String, type: String = Action.workflowType, tag: String, orders: String, option: String = "") {
         self.init(
             namespace: defaultNamespace, workflowID: id, workflowType: .init(name: type),
             taskQueue: .init(name: WorkflowCode.queue), input: Temporal.payloads(text: "\(tag) \(orders)"),
             workflowTaskTimeout: WorkflowCode.taskTimeout, requestID: tag)
+        switch option {
+        case "retries": retryPolicy = WorkflowCode.retryPolicy(attempts: 3)
+        case "cron": cronSchedule = "@every 1s"
+        case "delayed": workflowStartDelay = .init(milliseconds: 500)
+        case "timeout": workflowRunTimeout = .init(milliseconds: 1_500)
+        default: break
+        }
     }
 }
 
 extension Clients {
     fileprivate func startRequest(_ step: Plan.Step, orders: String) -> Temporal.StartWorkflowExecutionRequest {
-        var request = Temporal.StartWorkflowExecutionRequest(ordered: workflowID(step), tag: step.tag, orders: orders)
-        switch step[1] {
-        case "retries": request.retryPolicy = WorkflowCode.retryPolicy(attempts: 3)
-        case "cron": request.cronSchedule = "@every 1s"
-        case "delayed": request.workflowStartDelay = .init(milliseconds: 500)
-        case "timeout": request.workflowRunTimeout = .init(milliseconds: 1_500)
-        default: break
-        }
-        return request
+        .init(ordered: workflowID(step), tag: step.tag, orders: orders, option: step[1])
     }
 }

@@ -1,7 +1,7 @@
 import RaftoralArchive
 import RaftoralAuditor
 import RaftoralBase
-import RaftoralCluster
+@_spi(Simulation) import RaftoralCluster
 import RaftoralMessages
 import RaftoralTemporalMessages
 
@@ -24,7 +24,11 @@ extension Examination {
     private func awaitLeaders() {
         wait(for: "the new cluster") {
             !cluster.disasters.isUnderWay && cluster.groups?.disasters.isUnderWay != true
-                && DefaultShards(cluster.active) != nil && cluster.active.allSatisfy { $0.node != nil }
+                && DefaultShards(cluster.active) != nil
+                && cluster.active.allSatisfy { member in
+                    guard let id = member.node?.id else { return false }
+                    return member.workflowGroup?.configuration.voters.contains(id) ?? true
+                }
         }
     }
 
@@ -115,14 +119,13 @@ extension Examination {
         guard let archive = cluster.archive, let clusterID = cluster.active.first?.node?.clusterID else { return }
         let end = cluster.world.now + Probe.patience
         while !hasFailed {
-            var report: ClusterReport?
-            perform { [clients] in report = await Probe(clients).status()?.cluster }
-            guard let report, report.health == .well, report.archiveMilliseconds > 0,
-                let problem = ArchiveReader(archive, clusterID).problem(
-                    restoringTo: report.archiveMilliseconds, cluster.limits(of: 0))
+            var time: Int64?
+            perform { [clients] in time = await Probe(clients).timeOfArchivedWrite() }
+            guard let time,
+                let problem = ArchiveReader(archive, clusterID).problem(restoringTo: time, cluster.limits(of: 0))
             else { return }
-            if cluster.world.now > end { outside.auditor.report(.archiveRestores, problem) }
-            cluster.pass(Probe.patience / 2 + 1)
+            if cluster.world.now > end { return outside.auditor.report(.archiveRestores, problem) }
+            cluster.pass(Probe.patience + 1)
         }
     }
 }

@@ -13,7 +13,11 @@ final class Examination {
     /// A promotion replaces it.
     var cluster: Simulation
     var replacedCluster: Simulation?
+    private var runs: [Run] = []
     private let options: SimulationOptions
+
+    /// The report of a plan with so few steps has all histories. Others have those of the workflows in their findings.
+    private static let shortPlanStepCount = 25
 
     init(_ plan: Plan, _ options: SimulationOptions) {
         (self.plan, self.options) = (plan, options)
@@ -96,6 +100,7 @@ final class Examination {
         perform {
             guard let runs = await Settlement(self.clients, self.plan).settle() else { return }
             self.outside.auditor.audit(runs)
+            self.runs = runs
             self.cluster.statistics.executionsStarted = runs.count
             self.cluster.statistics.executionsEnded = runs.count { !$0.isOpen }
         }
@@ -116,8 +121,12 @@ final class Examination {
         cluster.standbys?.end()
         var outcome = cluster.finish()
         outcome.tails = (former?.tails ?? []) + outcome.tails + [("the clients", outside.log.tail)]
+        let details = outside.auditor.findings.map(\.detail).joined()
+        let named = Set(runs.filter { details.contains($0.runID) }.map(\.workflowID))
+        outcome.tails += runs.filter { plan.steps.count <= Self.shortPlanStepCount || named.contains($0.workflowID) }
+            .map { ($0.name, $0.summary) }
         outcome.examined = ExaminationReport(plan, outside, features: clients.features.values)
-        outcome.judge(outside.auditor.findings, expecting: options.expectsFailures ? ExpectedFailure.all : [])
+        outcome.judge(outside.auditor.findings, expectsFailures: options.expectsFailures)
         return outcome
     }
 
@@ -182,6 +191,8 @@ extension SimulationOptions {
         (options.usesGroups, options.usesShards, options.usesArchive) = (false, false, plan.hasArchive)
         options.archiveProfile = ArchiveProfile()
         options.groupProfile = nil
+        options.hasTightLimits = hasTightLimits || seed % 2 == 0
+        options.register = { registry, _ in SwiftCode.register(in: &registry) }
         guard plan.hasGroups else { return options }
         var groups = GroupProfile()
         (groups.nodeCount, groups.firstShardCount, groups.ledgerPauseMilliseconds) = (

@@ -15,6 +15,8 @@ package struct ExaminationReport: Sendable {
 
     package static let allMeetings = meetings(of: Set(Feature.allCases))
 
+    package static let allMethods = Outside.writingPaths.sorted()
+
     init(_ plan: Plan, _ outside: Outside, features: some Sequence<Set<Feature>>) {
         (self.plan, callCount, methods) = (plan, outside.callCount, outside.methods)
         meetings = features.reduce(into: []) { $0.formUnion(Self.meetings(of: $1)) }
@@ -28,13 +30,13 @@ package struct ExaminationReport: Sendable {
 
 extension SimulationOutcome {
     /// The first finding that is not expected fails the run.
-    mutating func judge(_ findings: [Finding], expecting failures: [ExpectedFailure]) {
+    mutating func judge(_ findings: [Finding], expectsFailures: Bool) {
         guard let plan = examined?.plan else { return }
         examined?.brokenRules = findings.map(\.rule.description) + [violation?.invariant].compactMap { $0 }
         for finding in findings {
-            let known = failures.filter { $0.rules.contains(finding.rule) && $0.isPossible(plan) }
+            let known = expectsFailures ? finding.expectedFailures(in: plan) : []
             // A plan with two causes shows neither of them.
-            if known.count == 1 { examined?.expectedFailures.append(known[0].name) }
+            if known.count == 1 { examined?.expectedFailures.append(known[0]) }
             guard known.isEmpty, violation == nil else { continue }
             violation = Violation(
                 invariant: finding.rule.description, detail: finding.detail, step: stepCount, time: virtualTime)

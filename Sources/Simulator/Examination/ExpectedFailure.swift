@@ -5,10 +5,146 @@ struct ExpectedFailure: Sendable {
     let name: String
     let issue: Int
     let rules: [Rule]
+    /// A short plan. It breaks the first rule with one of the first seeds.
+    let plan: String
     /// The combination in which these rules may fail. All other rules hold there, and these hold everywhere else.
     let isPossible: @Sendable (Plan) -> Bool
-    /// A shrunk plan. It breaks the first rule with one of the first few seeds.
-    let plan: String
 
-    static let all: [ExpectedFailure] = []
+    private static let stall: [Rule] = [.workContinues, .statusShowsStalls]
+
+    static let all: [ExpectedFailure] = [
+        .init(
+            name: "a wrong clock separates the groups", issue: 72, rules: stall + [.waitsEnd, .awaitedChildrenLive],
+            plan: """
+                nodes 1 shards 2 archive false
+                1 0 wrongClock 2 3600
+                """
+        ) { $0.hasGroups && $0.has("wrongClock") },
+        .init(
+            name: "one broken link between two groups stalls workflows", issue: 72, rules: stall,
+            plan: """
+                nodes 3 shards 2 archive false
+                1 0 cutLink bothWays
+                """
+        ) { $0.hasGroups && $0.has("cutLink") },
+        .init(
+            name: "a child of an ended parent works", issue: 72, rules: [.orphansRest],
+            plan: """
+                nodes 1 shards 2 archive false
+                1 0 start d plain refuse idle
+                2 500 signal d current child a terminating idle
+                3 510 terminate d current
+                """
+        ) { $0.hasGroups && $0.has("child") },
+        .init(
+            name: "an update that is sent again acts in the next run", issue: 72, rules: [.updatesActOnce],
+            plan: """
+                nodes 1 shards 1 archive false
+                1 0 start a retries refuse idle
+                2 500 split halving toTheEnd
+                3 500 freezeWorkers 1500
+                4 505 update a current fail
+                """
+        ) { $0.interruptsCalls },
+        .init(
+            name: "no worker starts while the home is down", issue: 72, rules: stall,
+            plan: """
+                nodes 1 shards 2 archive false
+                1 500 stopGroup 1 alone
+                2 500 restartWorkers all
+                """
+        ) { $0.has(["stopGroup", "1"]) && $0.has("restartWorkers") },
+        .init(
+            name: "a reset waits for a deleted child", issue: 72, rules: [.awaitedChildrenLive],
+            plan: """
+                nodes 1 shards 2 archive false
+                1 0 start d plain refuse child a terminating idle
+                2 1000 terminate d current
+                3 2000 reset d newest last reapplying
+                4 2002 deleteRun a newest temporal
+                """
+        ) { $0.hasGroups && $0.has("deleteRun", "revive") && $0.has("reset", "repairRun", "repair") },
+        .init(
+            name: "a new run's messages overtake those of the last one", issue: 72, rules: [.chainsKeepOrder],
+            plan: """
+                nodes 1 shards 2 archive false
+                1 0 start a plain refuse idle
+                2 0 start d plain refuse idle
+                3 500 fault slowLinkFault leader 3000
+                4 500 signal d current tell a idle
+                5 500 signal d current tell a idle
+                6 530 start d plain terminateExisting tell a idle
+                """
+        ) { $0.hasGroups },
+        .init(
+            name: "a worker keeps its cache of a revived run", issue: 73, rules: [.decisionsFollowHistory],
+            plan: """
+                nodes 1 shards 1 archive false
+                1 0 start a plain refuse idle
+                2 500 export a
+                3 700 start b plain refuse idle
+                4 1000 signal a current idle
+                5 1500 revive a
+                6 3000 signal a current idle
+                """
+        ) { $0.has("revive") },
+        .init(
+            name: "a lost object makes the archive useless", issue: 73, rules: [.archiveRestores],
+            plan: """
+                nodes 1 shards 1 archive true
+                1 0 start a cron refuse complete
+                2 5000 loseObject
+                """
+        ) { $0.has("loseObject") },
+        .init(
+            name: "a replaced cluster serves again", issue: 73, rules: [.replacedClusterRests],
+            plan: """
+                nodes 1 shards 1 archive true
+                1 0 promote afterOutage oldReturns
+                """
+        ) { $0.has(["promote", "afterOutage", "oldReturns"]) },
+        .init(
+            name: "revisions repeat after time has gone back", issue: 73, rules: [.revisionsAreUnique],
+            plan: """
+                nodes 1 shards 1 archive false
+                1 0 backUp
+                2 1000 variable put
+                3 1200 restore
+                4 1300 variable put
+                """
+        ) { $0.has("restore", "afterOutage") },
+        .init(
+            name: "a node stays cut off after its address was taken", issue: 75, rules: [.nodesServe],
+            plan: """
+                nodes 3 shards 1 archive false
+                1 0 takeAddress
+                """
+        ) { $0.has("takeAddress") },
+        .init(
+            name: "the status counts a node that follows no leader", issue: 75, rules: [.statusShowsStalls],
+            plan: """
+                nodes 3 shards 1 archive false
+                1 0 takeAddress
+                """
+        ) { $0.has("takeAddress") },
+    ]
+}
+
+extension Plan {
+    /// Whether a call may end without its outcome, so that its caller sends it again.
+    fileprivate var interruptsCalls: Bool {
+        let troubles: [Feature] = [
+            .splits, .faults, .lastingFaults, .workerFaults, .backups, .promotions, .moves, .exports, .limits,
+        ]
+        // An update waits for a first task that these delay, until its caller's deadline.
+        return steps.contains { Action.named[$0.words[0]].map { troubles.contains($0.feature) } == true }
+            || has("pause")
+    }
+}
+
+extension Finding {
+    /// The known faults that may have caused this finding in a run of the plan.
+    package func expectedFailures(in plan: Plan) -> [String] {
+        ExpectedFailure.all.filter { $0.rules.contains(rule) && $0.isPossible(plan) }.map(\.name)
+    }
 }

@@ -66,6 +66,21 @@ struct Probe {
         auditor.report(.noNeedlessRecovery, advice)
     }
 
+    /// Writes a variable. Returns a time before that write, once a green status says that the archive has it.
+    func timeOfArchivedWrite() async -> Int64? {
+        guard let before = await status(),
+            case .success = await clients.caller.send(PutRequest(key: "probe", value: [])),
+            let after = await status()
+        else { return nil }
+        while secondsLeft > 0 {
+            await clients.caller.sleep(milliseconds: 1_000)
+            guard let cluster = await status()?.cluster, cluster.health == .well else { return nil }
+            // The nodes' clocks differ by less.
+            if cluster.archiveMilliseconds > after.nowMilliseconds + 1_000 { return before.nowMilliseconds - 1_000 }
+        }
+        return nil
+    }
+
     private func stall(_ problem: String) async {
         let overview = await status()
         auditor.report(.workContinues, problem)

@@ -11,7 +11,7 @@ final class BareClients {
         let call: Call
         /// As the request has it.
         let named: Temporal.WorkflowExecution
-        let run: BareCluster.RunKey
+        var run: BareCluster.RunKey
         /// An update with a start begins another run if the one that it has joined ends over it.
         let mayStart: Bool
     }
@@ -91,15 +91,7 @@ final class BareClients {
     private func makeRunID() -> String { UUIDText.make(milliseconds: cluster.agenda.now, &random) }
 
     private func start(_ step: Plan.Step, orders: String) -> ExecutionCommand.Start {
-        var request = Temporal.StartWorkflowExecutionRequest(ordered: step[0], tag: step.tag, orders: orders)
-        switch step[1] {
-        case "retries": request.retryPolicy = WorkflowCode.retryPolicy(attempts: 3)
-        case "cron": request.cronSchedule = "@every 1s"
-        case "delayed": request.workflowStartDelay = .init(milliseconds: 500)
-        case "timeout": request.workflowRunTimeout = .init(milliseconds: 1_500)
-        default: break
-        }
-        return .init(runID: makeRunID(), request: request)
+        .init(runID: makeRunID(), request: .init(ordered: step[0], tag: step.tag, orders: orders, option: step[1]))
     }
 
     private func signal(_ step: Plan.Step, to run: Temporal.WorkflowExecution?)
@@ -137,11 +129,17 @@ final class BareClients {
     func followUpdates() {
         let awaited = awaitedUpdates
         awaitedUpdates = []
-        for update in awaited {
-            let (run, step) = (cluster[update.run], update.step)
+        for var update in awaited {
+            let (step, rules) = (update.step, cluster.engine(of: update.step[0]).rules)
             let newest = find(.init(workflowID: step[0]))
+            if let newest, cluster[update.run].updates.stage(ofUpdate: step.tag, rules) == .unseen,
+                newest.updates.stage(ofUpdate: step.tag, rules) != .unknown
+            {
+                update.run = .init(workflowID: step[0], index: newest.id.index)
+            }
+            let run = cluster[update.run]
             let isContinued = newest !== run && newest?.state.firstRunID == run.state.firstRunID
-            switch run.updates.stage(ofUpdate: step.tag, cluster.engine(of: step[0]).rules) {
+            switch run.updates.stage(ofUpdate: step.tag, rules) {
             case .admitted, .accepted: awaitedUpdates.append(update)
             case .completed: cluster.answer(step.title, .done, noting: [update.call])
             case .unseen where !update.mayStart && !isContinued:

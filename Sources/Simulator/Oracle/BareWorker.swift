@@ -83,7 +83,9 @@ final class BareWorker {
     ) {
         var code = replayed
         let (id, tag) = (run.workflowID, nextTag())
-        let messages = accept(updatesOf: task, in: &code)
+        // The sequencing id would put a task boundary into the history.
+        let messages = code.accept(
+            task.messages.map { .init(id: $0.id, protocolInstanceID: $0.protocolInstanceID, body: $0.body) })
         let commands = code.commands(of: id, repeatsCron: !isWindingDown, tag: nextTag)
         cluster.auditor.note(Decision(digest: code.digest, commands: commands), tag: tag)
         let answers: [WorkflowCode.Command] = messages.map {
@@ -103,31 +105,6 @@ final class BareWorker {
         }
         if resetEventID == 0 { cache[run] = replayed }
         for activity in activities { execute(activity, of: run) }
-    }
-
-    /// Accepts and completes each update at once.
-    private func accept(updatesOf task: Worker.WorkflowTask, in code: inout WorkflowCode) -> [Temporal.Message] {
-        var updates = code.admitted
-        for message in task.messages
-        where !updates.contains(where: { $0.request.meta?.updateID == message.protocolInstanceID }) {
-            guard let request = try? Temporal.Request(decoding: message.body?.value ?? []) else { continue }
-            // The sequencing id would put a task boundary into the history.
-            updates.append((request, 0))
-        }
-        return updates.flatMap { request, eventID -> [Temporal.Message] in
-            code.take(WorkflowCode.orders(in: request))
-            let id = request.meta?.updateID ?? ""
-            let acceptance = Temporal.Acceptance(
-                acceptedRequestMessageID: "\(id)/request", acceptedRequestSequencingEventID: eventID,
-                acceptedRequest: request.encoded())
-            let outcome = Temporal.Outcome(value: .success(Temporal.payloads(text: "1")))
-            let response = Temporal.Response(meta: .init(updateID: id), outcome: outcome.encoded())
-            return [("Acceptance", acceptance.encoded()), ("Response", response.encoded())].map { type, body in
-                .init(
-                    id: "\(id)/\(type)", protocolInstanceID: id,
-                    body: .init(typeUrl: "type.googleapis.com/temporal.api.update.v1.\(type)", value: body))
-            }
-        }
     }
 
     // MARK: - Activities

@@ -2,6 +2,8 @@
 enum Parameter: Sendable {
     /// One of the few workflow ids that all actions share.
     case id
+    /// Clients mostly start the first of them, and workflows the last, or few children would find their ids free.
+    case startedID, childID
     /// The first word is the plainest, which a shrunk plan prefers.
     case word([String])
     /// An `Order` with its arguments, so it comes last.
@@ -21,13 +23,21 @@ struct Action: Sendable {
         case cluster(@Sendable (Examination, Plan.Step) -> Void)
     }
 
+    /// How often a plan has the action, and in which part of it.
+    struct Rarity {
+        var counts: ClosedRange<Int>
+        var percents = 0...100
+
+        static let once = Rarity(counts: 1...1)
+    }
+
     let name: String
     let feature: Feature
     let weight: Int
     let parameters: [Parameter]
     let body: Body
-    /// In one plan.
-    var countMax = Int.max
+    /// Nil: the planner draws the action by its weight.
+    var rarity: Rarity?
     var fits: @Sendable (Plan) -> Bool = { _ in true }
 
     static let all: [Action] = [ofWorkflows, ofOperators, ofActivities, ofTransfers, ofVariables, ofFaults, ofClusters]
@@ -35,20 +45,23 @@ struct Action: Sendable {
     static let named = Dictionary(uniqueKeysWithValues: all.map { ($0.name, $0) })
 
     static func client(
-        _ name: String, _ feature: Feature, weight: Int = 4, _ parameters: [Parameter] = [],
+        _ name: String, _ feature: Feature, weight: Int = 4, rarely rarity: Rarity? = nil,
+        _ parameters: [Parameter] = [],
         _ body: @escaping @Sendable (Clients, Plan.Step) async -> Void
     ) -> Action {
-        Action(name: name, feature: feature, weight: weight, parameters: parameters, body: .client(body))
+        Action(
+            name: name, feature: feature, weight: weight, parameters: parameters, body: .client(body), rarity: rarity)
     }
 
     static func cluster(
-        _ name: String, _ feature: Feature, weight: Int = 1, countMax: Int = .max, _ parameters: [Parameter] = [],
+        _ name: String, _ feature: Feature, weight: Int = 1, rarely rarity: Rarity? = nil,
+        _ parameters: [Parameter] = [],
         if fits: @escaping @Sendable (Plan) -> Bool = { _ in true },
         _ body: @escaping @Sendable (Examination, Plan.Step) -> Void
     ) -> Action {
         Action(
             name: name, feature: feature, weight: weight, parameters: parameters, body: .cluster(body),
-            countMax: countMax, fits: fits)
+            rarity: rarity, fits: fits)
     }
 
     var changesCluster: Bool { if case .cluster = body { true } else { false } }

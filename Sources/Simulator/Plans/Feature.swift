@@ -2,7 +2,7 @@
 package enum Feature: String, CaseIterable, Sendable {
     case workflows, updates, queries, activities, timers, children, messages, attributes
     case continuations, retries, cron, cancellations, terminations, deletions
-    case pauses, controls, resets, repairs, batches, schedules, limits, standalone, variables
+    case pauses, controls, resets, repairs, batches, schedules, limits, standalone, variables, swift
     case exports, moves, repetitions, workerFaults
     case faults, lastingFaults, splits, backups, promotions
 
@@ -45,6 +45,8 @@ package enum Feature: String, CaseIterable, Sendable {
         switch self {
         case .controls, .repairs: [.activities]
         case .promotions: [.variables]
+        case .lastingFaults: [.workerFaults]
+        case .swift: [.cancellations]
         default: []
         }
     }

@@ -35,8 +35,10 @@ package struct Plan: Sendable, CustomStringConvertible {
 
     /// Returns nil unless the text has the form of `description`.
     package init?(_ text: String) {
-        let lines = text.split(whereSeparator: \.isNewline).map { $0.split(separator: " ").map(String.init) }
-            .filter { !$0.isEmpty }
+        let lines = text.drop { $0 == "\u{FEFF}" }.split(whereSeparator: \.isNewline).map {
+            $0.split(whereSeparator: \.isWhitespace).map(String.init)
+        }
+        .filter { !$0.isEmpty }
         guard let head = lines.first, head.count == 6, let nodes = Int(head[1]), let shards = Int(head[3]),
             let archive = Bool(head[5]), (1...5).contains(nodes), (1...8).contains(shards)
         else { return nil }
@@ -56,6 +58,8 @@ package struct Plan: Sendable, CustomStringConvertible {
     func count(of action: String) -> Int { steps.count { $0.words[0] == action } }
 
     func has(_ words: String...) -> Bool { steps.contains { $0.words.contains(where: words.contains) } }
+
+    func has(_ beginning: [String]) -> Bool { steps.contains { $0.words.starts(with: beginning) } }
 
     var hasGroups: Bool { shardCount > 1 || count(of: "split") > 0 }
 }

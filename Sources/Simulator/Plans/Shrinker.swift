@@ -73,7 +73,7 @@ struct Shrinker {
                 switch parameter {
                 case .word(let words): attempt { $0.steps[place].words[argument + 1] = words[0] }
                 case .order: attempt { $0.steps[place].words[(argument + 1)...] = ["idle"] }
-                case .id, .earlierStep: break
+                case .id, .startedID, .childID, .earlierStep: break
                 }
             }
         }

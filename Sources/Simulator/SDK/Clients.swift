@@ -99,7 +99,8 @@ final class Clients {
     func repeatWrites(ofStep number: Int) async { for repetition in repetitions[number] ?? [] { await repetition() } }
 
     func didSucceed(_ step: Plan.Step) {
-        guard let action = Action.named[step.words[0]], case .id? = action.parameters.first else { return }
+        guard let action = Action.named[step.words[0]], action.feature.isOfWorkflows || action.feature == .workflows
+        else { return }
         features[workflowID(step), default: []].formUnion(
             step.words.compactMap { Feature.ofWords[$0] } + [action.feature])
     }

@@ -14,7 +14,7 @@ struct Order: Sendable {
         Order(
             verb: "child", weight: 8,
             parameters: [
-                .id, .word(["terminating", "terminating", "abandoning", "cancelling"]),
+                .childID, .word(["terminating", "terminating", "abandoning", "cancelling"]),
                 .word(["idle", "idle", "work", "complete", "fail", "continue"]),
             ]),
         Order(verb: "tell", weight: 6, parameters: [.id, .word(["idle", "idle", "work", "complete", "continue"])]),

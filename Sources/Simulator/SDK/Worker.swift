@@ -22,6 +22,7 @@ final class Worker {
     private let caller: Caller
     private var random: SeededRandom
     private var cache: [String: WorkflowCode] = [:]
+    private var failureCount = 0
     private let workMillisecondsMax: UInt64
 
     private static let pollSeconds: UInt64 = 10
@@ -45,7 +46,7 @@ final class Worker {
             for queue in [Self.queue, stickyQueue] {
                 poll(
                     Temporal.PollWorkflowTaskQueueRequest(
-                        namespace: defaultNamespace, taskQueue: queue, identity: identity)
+                        namespace: defaultNamespace, taskQueue: queue, identity: identity, workerInstanceKey: identity)
                 ) {
                     [self] in await take($0)
                 }
@@ -105,14 +106,13 @@ final class Worker {
             )
             return
         }
-        cache[execution.runID] = code
-        guard let (fails, answerCount) = await work() else {
-            cache[execution.runID] = nil
-            return
-        }
+        // An SDK gives a run its next task only after the answer to this one, and evicts it unless that has succeeded.
+        cache[execution.runID] = nil
+        let (replayed, failureCount) = (code, self.failureCount)
+        guard let (fails, answerCount) = await work() else { return }
         if fails { return await fail(task) }
         let (tag, digest) = (outside.nextTag(), code.digest)
-        let messages = accept(updatesOf: task, in: &code)
+        let messages = code.accept(task.messages)
         let commands = code.commands(
             of: execution.workflowID, repeatsCron: !outside.isWindingDown, tag: outside.nextTag)
         outside.auditor.note(Decision(digest: digest, commands: commands), tag: tag)
@@ -128,21 +128,11 @@ final class Worker {
         let call = outside.auditor.call(.decision, tag, on: execution.workflowID)
         // A task that leaves no event need not be stored.
         call.mustAct = !request.commands.isEmpty
-        for _ in 0..<answerCount { await complete(request, of: execution, call) }
-    }
-
-    private func complete(
-        _ request: Temporal.RespondWorkflowTaskCompletedRequest, of execution: Temporal.WorkflowExecution, _ call: Call
-    ) async {
-        switch await caller.send(request, noting: [call]) {
-        case .success(let answer):
-            if answer.resetHistoryEventID > 0 { cache[execution.runID] = nil }
+        for _ in 0..<answerCount {
+            guard let answer = try? await caller.send(request, noting: [call]).get() else { continue }
+            if answer.resetHistoryEventID == 0, failureCount == self.failureCount { cache[execution.runID] = replayed }
             for activity in answer.activityTasks { machine.loop.run { [self] in await execute(activity) } }
             if let next = answer.workflowTask { machine.loop.run { [self] in await take(next) } }
-        case .failure(let status):
-            cache[execution.runID] = nil
-            guard status.code == .invalidArgument, status.message != "UnhandledCommand" else { return }
-            outside.log.record("a task of \(execution.workflowID) is refused: \(status.message)")
         }
     }
 
@@ -156,7 +146,7 @@ final class Worker {
         }
         var code = cache[execution.runID] ?? WorkflowCode()
         let lastID = task.query.isEmpty ? task.startedEventID : .max
-        guard code.eventCount < lastID else { return nil }
+        guard code.eventCount <= lastID else { return nil }
         if events.first?.eventID ?? .max > code.eventCount + 1 {
             guard let whole = await caller.history(of: execution) else { return nil }
             // A task's own events may not be stored yet.
@@ -169,39 +159,12 @@ final class Worker {
 
     private func fail(_ task: WorkflowTask) async {
         cache[task.workflowExecution?.runID ?? ""] = nil
+        failureCount += 1
         guard task.query.isEmpty else { return }
         await caller.send(
             Temporal.RespondWorkflowTaskFailedRequest(
                 taskToken: task.taskToken, cause: .workflowWorkerUnhandledFailure, identity: identity,
                 namespace: defaultNamespace))
-    }
-
-    /// Accepts and completes each update at once.
-    private func accept(updatesOf task: WorkflowTask, in code: inout WorkflowCode) -> [Temporal.Message] {
-        var updates = code.admitted
-        for message in task.messages
-        where !updates.contains(where: { $0.request.meta?.updateID == message.protocolInstanceID }) {
-            guard let request = try? Temporal.Request(decoding: message.body?.value ?? []) else { continue }
-            if case .eventID(let eventID) = message.sequencingID {
-                updates.append((request, eventID))
-            } else {
-                updates.append((request, 0))
-            }
-        }
-        return updates.flatMap { request, eventID -> [Temporal.Message] in
-            code.take(WorkflowCode.orders(in: request))
-            let id = request.meta?.updateID ?? ""
-            let acceptance = Temporal.Acceptance(
-                acceptedRequestMessageID: "\(id)/request", acceptedRequestSequencingEventID: eventID,
-                acceptedRequest: request.encoded())
-            let outcome = Temporal.Outcome(value: .success(Temporal.payloads(text: "1")))
-            let response = Temporal.Response(meta: .init(updateID: id), outcome: outcome.encoded())
-            return [("Acceptance", acceptance.encoded()), ("Response", response.encoded())].map { type, body in
-                .init(
-                    id: "\(id)/\(type)", protocolInstanceID: id,
-                    body: .init(typeUrl: "type.googleapis.com/temporal.api.update.v1.\(type)", value: body))
-            }
-        }
     }
 
     // MARK: - Activities

@@ -13,7 +13,7 @@ struct WorkflowCode {
     private(set) var digest = HistoryDigest()
     private(set) var signals: [String] = []
     /// The updates that a reset has put into the history, and that the code has not accepted yet.
-    private(set) var admitted: [(request: Temporal.Request, eventID: Int64)] = []
+    private var admitted: [(request: Temporal.Request, eventID: Int64)] = []
     private var start = Temporal.WorkflowExecutionStartedEventAttributes()
     /// Those that no completed workflow task has seen.
     private var orders: [[String]] = []
@@ -68,12 +68,37 @@ struct WorkflowCode {
         }
     }
 
-    mutating func take(_ new: [[String]]) {
+    private mutating func take(_ new: [[String]]) {
         for order in new {
             if !Self.endings.contains(order[0]) {
                 orders.append(order)
             } else if ending == nil || ending == "finish" {
                 ending = order[0]
+            }
+        }
+    }
+
+    /// Accepts and completes each update at once, and returns those answers.
+    mutating func accept(_ messages: [Temporal.Message]) -> [Temporal.Message] {
+        var updates = admitted
+        for message in messages
+        where !updates.contains(where: { $0.request.meta?.updateID == message.protocolInstanceID }) {
+            guard let request = try? Temporal.Request(decoding: message.body?.value ?? []) else { continue }
+            let eventID: Int64 = if case .eventID(let id) = message.sequencingID { id } else { 0 }
+            updates.append((request, eventID))
+        }
+        return updates.flatMap { request, eventID -> [Temporal.Message] in
+            take(Self.orders(in: request))
+            let id = request.meta?.updateID ?? ""
+            let acceptance = Temporal.Acceptance(
+                acceptedRequestMessageID: "\(id)/request", acceptedRequestSequencingEventID: eventID,
+                acceptedRequest: request.encoded())
+            let outcome = Temporal.Outcome(value: .success(Temporal.payloads(text: "1")))
+            let response = Temporal.Response(meta: .init(updateID: id), outcome: outcome.encoded())
+            return [("Acceptance", acceptance.encoded()), ("Response", response.encoded())].map { type, body in
+                .init(
+                    id: "\(id)/\(type)", protocolInstanceID: id,
+                    body: .init(typeUrl: "type.googleapis.com/temporal.api.update.v1.\(type)", value: body))
             }
         }
     }

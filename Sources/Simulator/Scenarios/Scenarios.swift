@@ -103,12 +103,22 @@ public enum ScenarioKind: Sendable {
         self = kind
     }
 
-    fileprivate func make(_ client: ScenarioClient) -> any Scenario {
+    /// The features of plans that have taken the place of its script; none if it has one.
+    var features: Set<Feature> {
+        switch self {
+        case .pause: [.pauses, .activities]
+        case .children: [.children, .messages, .cancellations]
+        case .withStart: [.updates, .repetitions]
+        default: []
+        }
+    }
+
+    fileprivate func make(_ client: ScenarioClient) -> (any Scenario)? {
         switch self {
         case .queries: QueryScenario(client)
         case .signals: SignalScenario(client)
         case .updates: UpdateScenario(client)
-        case .pause: PauseScenario(client)
+        case .pause, .children, .withStart: nil
         case .operation: OperationScenario(client)
         case .polls: PollScenario(client)
         case .stickyQueue: StickyScenario(client)
@@ -122,13 +132,11 @@ public enum ScenarioKind: Sendable {
         case .priorities: PriorityScenario(client)
         case .schedule: ScheduleScenario(client)
         case .urls: URLScenario(client)
-        case .children: Script(client, rule: ChildScenario.rule, write: ChildScenario.write)
         case .cancellation: Script(client, rule: CancellationScenario.rule, write: CancellationScenario.write)
         case .attributes: Script(client, rule: AttributeScenario.rule, write: AttributeScenario.write)
         case .coldStorage: Script(client, rule: ColdStorageScenario.rule, write: ColdStorageScenario.write)
         case .cron: Script(client, rule: CronScenario.rule, write: CronScenario.write)
         case .reset: Script(client, rule: ResetScenario.rule, write: ResetScenario.write)
-        case .withStart: Script(client, rule: WithStartScenario.rule, write: WithStartScenario.write)
         case .controls: Script(client, rule: ControlScenario.rule, write: ControlScenario.write)
         case .standaloneEnds: Script(client, rule: StandaloneEndScenario.rule, write: StandaloneEndScenario.write)
         case .registry: Script(client, rule: RegistryScenario.rule, write: RegistryScenario.write)
@@ -225,7 +233,7 @@ final class Scenarios {
         let client = ScenarioClient(
             name: "\(kind)-\(played.count + 1)", simulation, environment, log, random: SeededRandom(seed: random.next())
         ) { [unowned self] in playLater() }
-        let scenario = kind.make(client)
+        guard let scenario = kind.make(client) else { return playLater() }
         played.append(scenario)
         scenario.begin()
     }

@@ -20,6 +20,7 @@ final class MessageChecker {
     struct Signal: Hashable {
         let sender: String
         let workflowID: String
+        let name: String
     }
 
     private struct Progress {
@@ -68,7 +69,8 @@ final class MessageChecker {
                 .requestCancelExternalWorkflowExecutionInitiatedEventAttributes?:
                 note(.initiated(run: own, eventID: event.eventID))
             case .signalExternalWorkflowExecutionInitiatedEventAttributes(let sent)?:
-                let signal = Signal(sender: own, workflowID: sent.workflowExecution?.workflowID ?? "")
+                let signal = Signal(
+                    sender: own, workflowID: sent.workflowExecution?.workflowID ?? "", name: sent.signalName)
                 note(.sent(signal, number: progress.sent.increment(signal)))
             default: break
             }
@@ -111,14 +113,20 @@ final class MessageChecker {
         case .workflowExecutionSignaledEventAttributes(let received)?:
             let sender = name(received.externalWorkflowExecution?.runID)
             guard runs[sender] != nil else { return }
-            let signal = Signal(sender: sender, workflowID: run.request.workflowID)
+            let signal = Signal(sender: sender, workflowID: run.request.workflowID, name: received.signalName)
             let number = progress.received.increment(signal)
             if facts[.sent(signal, number: number)] == nil {
                 checker.fail(Self.onceRule, "\(signal.workflowID) has \(number) signals of \(sender), which sent fewer")
             }
             require(.sent(signal, number: number), before: run, isArrival: note(.received(signal, number: number)))
         case .externalWorkflowExecutionSignaledEventAttributes(let answer)?:
-            let signal = Signal(sender: name(run.state.runID), workflowID: answer.workflowExecution?.workflowID ?? "")
+            guard
+                case .signalExternalWorkflowExecutionInitiatedEventAttributes(let sent)? = run.history.event(
+                    answer.initiatedEventID)?.attributes
+            else { return }
+            let signal = Signal(
+                sender: name(run.state.runID), workflowID: answer.workflowExecution?.workflowID ?? "",
+                name: sent.signalName)
             require(.received(signal, number: progress.confirmed.increment(signal)), before: run)
         default: break
         }

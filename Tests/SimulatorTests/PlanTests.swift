@@ -1,0 +1,77 @@
+import RaftoralAuditor
+import RaftoralBase
+@_spi(Injected) import RaftoralCluster
+import XCTest
+
+@_spi(Injected) @testable import RaftoralSimulator
+
+final class PlanTests: XCTestCase {
+    private func run(_ text: String, seed: UInt64, expectsFailures: Bool = true) throws -> SimulationOutcome {
+        var options = SimulationOptions(seed: seed)
+        options.plan = try XCTUnwrap(Plan(text), text)
+        options.expectsFailures = expectsFailures
+        return simulate(options)
+    }
+
+    func testAPlanIsReadFromItsText() {
+        for seed in UInt64(1)...20 {
+            let text = Planner.plan(seed: seed).description
+            XCTAssertEqual(Plan(text)?.description, text)
+            XCTAssertEqual(Plan("\u{FEFF}" + text.replacingOccurrences(of: "\n", with: "\r\n    "))?.description, text)
+        }
+        XCTAssertNil(Plan("nodes 1 shards 1 archive false\n1 0 fly a"))
+    }
+
+    /// An issue that fixes one of them deletes it from the list.
+    func testEveryExpectedFailureStillFails() throws {
+        for failure in ExpectedFailure.all {
+            XCTAssertTrue(failure.isPossible(try XCTUnwrap(Plan(failure.plan))), failure.name)
+            let breaks = try (UInt64(1)...40).contains {
+                try run(failure.plan, seed: $0).examined?.brokenRules.contains(failure.rules[0].description) == true
+            }
+            XCTAssertTrue(breaks, "issue \(failure.issue): \(failure.name)")
+        }
+    }
+
+    func testAnExpectedRuleStillHoldsOutsideItsCombination() throws {
+        var options = SimulationOptions(seed: 1)
+        options.plan = Plan("nodes 3 shards 1 archive false\n1 0 cutLink bothWays")
+        XCTAssertEqual(simulate(options).examined?.brokenRules, [])
+        let auditor = Auditor()
+        auditor.report(.workContinues, "")
+        XCTAssertEqual(auditor.findings[0].expectedFailures(in: try XCTUnwrap(options.plan)), [])
+    }
+
+    func testAFailureShrinksToAFewSteps() {
+        var options = SimulationOptions(seed: 1)
+        options.drawPlan(features: [.repetitions], groups: false)
+        options.plan?.nodeCount = 1
+        options.nodeBugs = .forgetsSignals
+        let outcome = simulate(options)
+        let smallest = minimise(outcome, options).outcome
+        XCTAssertEqual(smallest.violation?.invariant, Rule.actsOnce.description)
+        XCTAssertLessThanOrEqual(smallest.examined?.plan.steps.count ?? .max, 4)
+    }
+
+    /// The store counts the backlog meanwhile. This stopped the leader.
+    func testPollsArriveWhileAQueueIsDescribed() throws {
+        let steps = (1..<200).map {
+            "\($0) \($0 / 4) " + ($0 % 2 == 1 ? "look a queue" : "start w\($0) plain refuse complete")
+        }
+        for seed: UInt64 in [1, 2, 4] {
+            XCTAssertNil(
+                try run("nodes 1 shards 1 archive false\n" + steps.joined(separator: "\n"), seed: seed).violation)
+        }
+    }
+
+    func testAnUpdateThatNamesItsRunFollowsAReset() throws {
+        let plan = """
+            nodes 1 shards 1 archive false
+            1 0 start a plain refuse idle
+            2 600 freezeWorkers 1500
+            3 610 update a newest idle
+            4 900 reset a newest last reapplying
+            """
+        for seed in UInt64(1)...2 { XCTAssertNil(try run(plan, seed: seed).violation) }
+    }
+}

@@ -112,20 +112,25 @@ struct RunDifference {
                 risk: "The \(step.title) was asked to cancel when its parent ended. It may have undone its work.",
                 of: step)
         }
-        if step.kind == .operation, !step.hasEnded, step.startedID != nil, !run.isRunning,
-            !run.operations.keepsResult(ofRequest: step.requestID)
-        {
-            add(
-                risk:
-                    "The result of \(step.title) may have come after the end, and be lost. The new run would wait for it.",
-                of: step)
-        }
+        if step.kind == .operation, !step.hasEnded, !run.isRunning { compare(openOperation: step, in: run) }
         guard step.kind == .activity || step.hasEnded else { return }
         guard step.cancelRequestID >= point.eventID || point.reason == .choice else {
             return plan.add(.staysFailed, step)
         }
         plan.add(.retried, step)
         if point.reason != .choice { compare(resumed: step) }
+    }
+
+    /// Its handler is another team's, and has not stopped with the run. Nothing here says what it has done since.
+    private mutating func compare(openOperation step: RunStep, in run: Execution) {
+        plan.add(.revived, step)
+        let outlook =
+            step.cancelRequestID != .max
+            ? "The workflow had asked to cancel it, so its handler may have undone its work."
+            : run.operations.keepsResult(ofRequest: step.requestID) && run.state.resetRun == 0
+                ? "The new run gets the first outcome of its handler, also a failure, and in the order of the calls."
+                : "If it has ended since, its result may be lost, and the new run would wait for it."
+        add(risk: "The \(step.title) was open when the run ended. \(outlook)", of: step)
     }
 
     /// The step gets one more attempt. Activities and Swift steps keep their idempotency keys.
@@ -261,6 +266,11 @@ struct RunDifference {
 
     private mutating func compareSettings(of run: Execution) {
         guard point.reason != .choice else { return }
+        if !run.isRunning, !run.callbacks.all.isEmpty {
+            plan.add(warnings: [
+                "A caller that has got the failure by a callback, as of a Nexus operation, keeps that outcome."
+            ])
+        }
         if run.pause.isUnfinished { add(risk: "The workflow was paused, and would continue.") }
         guard let attemptCount = run.request.retryPolicy?.maximumAttempts,
             attemptCount == 0 || run.state.attempt < attemptCount

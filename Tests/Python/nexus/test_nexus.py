@@ -4,6 +4,8 @@ import hashlib
 import json
 import time
 
+import diagnosis_pb2
+import diagnosis_pb2_grpc
 import grpc
 import pytest
 
@@ -104,6 +106,8 @@ def test_a_caller_that_is_reset_gets_the_result_that_came_after_its_end(p):
     p.terminate()
     p.handle(RESULT)
     wait_for("the caller has refused the callback", lambda: states(p) == [FAILED])
+    plan = diagnosis_pb2_grpc.RepairServiceStub(p.channel).PlanRepair(diagnosis_pb2.PlanRepairRequest(namespace=p.namespace, workflow_id=p.name))
+    assert "was open when the run ended" in plan.obstacle
     reset(p, p.execution, workflow_task_finish_event_id=9)
     assert p.kinds() == ["scheduled", "started", "completed"]
 

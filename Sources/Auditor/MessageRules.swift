@@ -15,7 +15,9 @@ extension Auditor {
                 if own.count > 1 || Set(traces.map(\.run.runID)).count < traces.count {
                     report(.messagesArriveOnce, "\(text) is in \(traces.map(\.run.name))")
                 }
-                if step.end?.eventType == .signalExternalWorkflowExecutionFailed, let trace = traces.first {
+                if step.end?.eventType == .signalExternalWorkflowExecutionFailed, !evidence.wasReset(run),
+                    let trace = traces.first
+                {
                     report(.messagesArriveOnce, "\(text) has failed, and is in \(trace.run.name)")
                 }
                 if step.end?.eventType == .externalWorkflowExecutionSignaled, traces.isEmpty,
@@ -51,7 +53,9 @@ extension Auditor {
                 let begun = evidence.traces(of: Effect(.start, tag)).map(\.run)
                 let text = "child \(tag) of \(parent.name)"
                 if begun.count > 1 { report(.messagesArriveOnce, "\(text) has begun as \(begun.map(\.name))") }
-                if step.end?.eventType == .startChildWorkflowExecutionFailed, let child = begun.first {
+                if step.end?.eventType == .startChildWorkflowExecutionFailed, !evidence.wasReset(parent),
+                    let child = begun.first
+                {
                     report(.messagesArriveOnce, "the start of \(text) has failed, and has begun \(child.name)")
                 }
                 if step.childRunID != nil, begun.isEmpty, !incompleteIDs.contains(order.workflowID) {
@@ -71,6 +75,11 @@ extension Auditor {
 }
 
 extension Evidence {
+    /// A repair sends a failed message again.
+    fileprivate func wasReset(_ run: Run) -> Bool {
+        runs(of: run.workflowID).contains { $0.origin?.baseRunID == run.runID }
+    }
+
     /// The runs that have initiated this child: one, and its resets.
     func parents(of tag: String, in workflowID: String) -> [(run: Run, step: Run.Step)] {
         runs(of: workflowID).compactMap { run in

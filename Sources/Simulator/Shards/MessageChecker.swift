@@ -28,6 +28,8 @@ final class MessageChecker {
         /// These count the events in the history, without the buffered ones.
         var sent: [Signal: Int] = [:]
         var received: [Signal: Int] = [:]
+        /// By the events that have sent them.
+        var signals: [Int64: Signal] = [:]
         var confirmed: [Signal: Int] = [:]
     }
 
@@ -71,6 +73,7 @@ final class MessageChecker {
             case .signalExternalWorkflowExecutionInitiatedEventAttributes(let sent)?:
                 let signal = Signal(
                     sender: own, workflowID: sent.workflowExecution?.workflowID ?? "", name: sent.signalName)
+                progress.signals[event.eventID] = signal
                 note(.sent(signal, number: progress.sent.increment(signal)))
             default: break
             }
@@ -120,13 +123,7 @@ final class MessageChecker {
             }
             require(.sent(signal, number: number), before: run, isArrival: note(.received(signal, number: number)))
         case .externalWorkflowExecutionSignaledEventAttributes(let answer)?:
-            guard
-                case .signalExternalWorkflowExecutionInitiatedEventAttributes(let sent)? = run.history.event(
-                    answer.initiatedEventID)?.attributes
-            else { return }
-            let signal = Signal(
-                sender: name(run.state.runID), workflowID: answer.workflowExecution?.workflowID ?? "",
-                name: sent.signalName)
+            guard let signal = progress.signals[answer.initiatedEventID] else { return }
             require(.received(signal, number: progress.confirmed.increment(signal)), before: run)
         default: break
         }

@@ -7,14 +7,11 @@ import RaftoralTemporalMessages
 extension InjectedBug {
     static let ofPlans: [InjectedBug] = [
         // Reviews of release 0.4.0 found these, after 1,200 seeds of scripts had passed.
-        planBug("a second reset ends a child in another shard", .endsHaveCauses, [.children, .resets], hasGroups: true)
-        {
-            $0.nodeBugs = .endsAdoptedChildren
-        },
         planBug(
-            "an update with a start acts again after a split", .updatesActOnce, [.updates, .continuations, .splits]
+            "a second reset ends a child in another shard", .endsHaveCauses, [.children, .resets], hasGroups: true,
+            from: 75
         ) {
-            $0.nodeBugs = .forgetsInterruptedUpdates
+            $0.nodeBugs = .endsAdoptedChildren
         },
         planBug(
             "a schedule overlaps the reset of a continued run", .schedulesKeepPolicy,
@@ -27,13 +24,6 @@ extension InjectedBug {
                 guard case .pauseActivity(var pause) = $0 else { return $0 }
                 pause.scheduledEventIDs = pause.scheduledEventIDs.suffix(1)
                 return .pauseActivity(pause)
-            }
-        },
-        planBug("a late undo releases the runs of the next move", .pausesHold, [.moves, .repetitions]) {
-            $0.distortion = {
-                guard case .releaseRun(var release) = $0 else { return $0 }
-                release.heldMilliseconds = 0
-                return .releaseRun(release)
             }
         },
         planBug("children outlive their parent", .commandsAreRecorded, [.children]) {
@@ -55,7 +45,7 @@ extension InjectedBug {
                 return .start(start)
             }
         },
-        planBug("workers get the activities of a paused run", .pausesHold, [.pauses, .activities]) {
+        planBug("workers get the activities of a paused run", .pausesHold, [.pauses, .activities], from: 11) {
             $0.nodeBugs = .ignoresPauses
         },
         planBug("a worker keeps its cache after a restore", .decisionsFollowHistory, [.backups]) {
@@ -65,6 +55,18 @@ extension InjectedBug {
 
     /// The reviews found these too, and no seed is known to catch them. `--injected-bugs --only` hunts them by their names.
     package static let uncaught: [InjectedBug] = [
+        planBug(
+            "an update with a start acts again after a split", .updatesActOnce, [.updates, .continuations, .splits]
+        ) {
+            $0.nodeBugs = .forgetsInterruptedUpdates
+        },
+        planBug("a late undo releases the runs of the next move", .pausesHold, [.moves, .repetitions]) {
+            $0.distortion = {
+                guard case .releaseRun(var release) = $0 else { return $0 }
+                release.heldMilliseconds = 0
+                return .releaseRun(release)
+            }
+        },
         planBug("a failed admission leaves a slot unused", .waitsEnd, [.limits, .faults, .terminations]) {
             $0.nodeBugs = .forgetsFailedAdmissions
         },

@@ -54,7 +54,7 @@ extension Action {
             Temporal.UnpauseActivityRequest.methodPath, Temporal.ResetActivityRequest.methodPath,
             Temporal.StartBatchOperationRequest.methodPath,
         ]
-        let rivalCount = { rivals.reduce(clients.era) { $0 + (clients.tallies[$1]?.sent ?? 0) } }
+        let rivalCount = { rivals.reduce(clients.outside.era) { $0 + (clients.tallies[$1]?.sent ?? 0) } }
         let isAlone = rivals.allSatisfy { clients.tallies[$0]?.open ?? 0 == 0 } && clients.tallies[rivals[2]] == nil
         let countBefore = rivalCount()
         guard let before = await clients.read(describe, step), let run = before.workflowExecutionInfo?.execution,

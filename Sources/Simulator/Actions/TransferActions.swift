@@ -31,13 +31,13 @@ extension Action {
         client("moveAndUndo", .moves, rarely: .init(counts: 2...6), [.startedID, .word(["10", "300", "2000"])]) {
             clients, step in
             await clients.transfer(step) { tools in
-                let era = clients.era
+                let era = clients.outside.era
                 let isMoved = (try? await tools.export(isMove: true)) != nil
                 let held = try await tools.heldRuns()
                 await clients.caller.sleep(milliseconds: UInt64(step[1]) ?? 1)
                 let stillHeld = try await tools.heldRuns()
                 for run in held where isMoved && !stillHeld.contains(run) {
-                    guard await clients.run(run, step)?.isOpen == true, era == clients.era else { continue }
+                    guard await clients.run(run, step)?.isOpen == true, era == clients.outside.era else { continue }
                     clients.auditor.report(.pausesHold, "run \(run.runID) of \(run.workflowID) has left its move")
                 }
                 try await tools.runExport.undo()

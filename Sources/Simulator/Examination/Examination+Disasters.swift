@@ -15,9 +15,9 @@ extension Examination {
     }
 
     private func losingTime(_ procedure: () -> Void) {
-        clients.era += 1
+        outside.era += 1
         procedure()
-        clients.era += 1
+        outside.era += 1
         outside.auditor.timeHasGoneBack()
     }
 

@@ -14,8 +14,6 @@ final class Clients {
     var exports: [String: String] = [:]
     /// The revisions of variables that the clients have seen last.
     var revisions: [String: UInt64] = [:]
-    /// Rises whenever the cluster's time goes back.
-    var era = 0
     private(set) var openStepCount = 0
     /// For each writing method: the calls so far, and those whose outcome is unknown.
     private(set) var tallies: [String: (sent: Int, open: Int)] = [:]

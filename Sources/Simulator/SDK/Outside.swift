@@ -20,6 +20,8 @@ final class Outside {
     private(set) var runIDs: [String: [String]] = [:]
     private(set) var scheduledID: String?
     private(set) var callCount = 0
+    /// Rises whenever the cluster's time goes back.
+    var era = 0
     /// The writing methods that have succeeded.
     private(set) var methods: Set<String> = []
     private var tagCount = 0

@@ -48,14 +48,14 @@ final class Worker {
                     Temporal.PollWorkflowTaskQueueRequest(
                         namespace: defaultNamespace, taskQueue: queue, identity: identity, workerInstanceKey: identity)
                 ) {
-                    [self] in await take($0)
+                    [self] in await take($0, of: $1)
                 }
             }
             poll(
                 Temporal.PollActivityTaskQueueRequest(
                     namespace: defaultNamespace, taskQueue: Self.queue, identity: identity)
             ) {
-                [self] in await execute($0)
+                [self] in await execute($0, of: $1)
             }
         }
     }
@@ -72,11 +72,15 @@ final class Worker {
 
     func end() { machine.loop.crash(endWork: { _ in }, lastRites: caller.close) }
 
-    private func poll<Request: MethodRequest>(_ request: Request, _ take: @escaping (Request.Answer) async -> Void) {
+    /// Each task comes with the era of its call: a frozen worker may wake up with a task that a restore has undone.
+    private func poll<Request: MethodRequest>(
+        _ request: Request, _ take: @escaping (Request.Answer, _ era: Int) async -> Void
+    ) {
         machine.loop.run { [self] in
             while machine.loop.isAlive {
+                let era = outside.era
                 if let task = try? await caller.send(request, timeout: Self.pollSeconds).get() {
-                    machine.loop.run { await take(task) }
+                    machine.loop.run { await take(task, era) }
                     await caller.sleep(milliseconds: 1)
                 } else {
                     await caller.sleep(milliseconds: 500)
@@ -94,10 +98,10 @@ final class Worker {
 
     // MARK: - Workflow tasks
 
-    func take(_ task: WorkflowTask) async {
+    func take(_ task: WorkflowTask, of era: Int) async {
         guard !task.taskToken.isEmpty, let execution = task.workflowExecution else { return }
         guard var code = await replay(task, of: execution) else { return await fail(task) }
-        outside.hear(of: execution.runID, of: execution.workflowID)
+        if era == outside.era { outside.hear(of: execution.runID, of: execution.workflowID) }
         let seen = Temporal.payloads(text: ([execution.runID] + code.signals).joined(separator: " "))
         guard task.query.isEmpty else {
             await caller.send(
@@ -131,8 +135,8 @@ final class Worker {
         for _ in 0..<answerCount {
             guard let answer = try? await caller.send(request, noting: [call]).get() else { continue }
             if answer.resetHistoryEventID == 0, failureCount == self.failureCount { cache[execution.runID] = replayed }
-            for activity in answer.activityTasks { machine.loop.run { [self] in await execute(activity) } }
-            if let next = answer.workflowTask { machine.loop.run { [self] in await take(next) } }
+            for activity in answer.activityTasks { machine.loop.run { [self] in await execute(activity, of: era) } }
+            if let next = answer.workflowTask { machine.loop.run { [self] in await take(next, of: era) } }
         }
     }
 
@@ -169,10 +173,10 @@ final class Worker {
 
     // MARK: - Activities
 
-    private func execute(_ task: ActivityTask) async {
+    private func execute(_ task: ActivityTask, of era: Int) async {
         guard !task.taskToken.isEmpty else { return }
         let (type, execution) = (task.activityType?.name, task.workflowExecution ?? .init())
-        if !execution.workflowID.isEmpty {
+        if !execution.workflowID.isEmpty, era == outside.era {
             outside.auditor.note(Attempt(task))
             outside.attempts[execution.workflowID] = (task.activityID, execution.runID)
         }

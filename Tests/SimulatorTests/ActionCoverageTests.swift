@@ -27,7 +27,10 @@ final class ActionCoverageTests: XCTestCase {
         let troubles: Set<Feature> = [.faults, .lastingFaults, .splits, .backups, .promotions]
         for seed in UInt64(1)...60 where !missing.isEmpty {
             var options = SimulationOptions(seed: seed)
-            options.drawPlan(features: Set(Feature.allCases).subtracting(troubles), groups: false)
+            // Among all features, a call seldom finds an activity open.
+            let features: Set<Feature> =
+                seed % 2 == 0 ? [.activities, .controls, .standalone] : Set(Feature.allCases).subtracting(troubles)
+            options.drawPlan(features: features, groups: false)
             options.plan?.nodeCount = 1
             let outcome = simulate(options)
             XCTAssertNil(outcome.violation, "seed \(seed)")

@@ -148,7 +148,7 @@ extension SimulationOptions {
     /// Scenarios of one kind follow each other, and nothing else happens.
     mutating func playCalmly(_ kind: ScenarioKind) {
         playOnly([kind])
-        recoverySeconds = 12
+        if plan == nil { recoverySeconds = 12 }
         profile = .calm
     }
 

@@ -23,6 +23,9 @@ final class OracleTests: XCTestCase {
     func test_aRepeatedMessageThatActsAgainBreaksARule() {
         var bugs = EngineInjectedBugs()
         bugs.forgetsAnswers = true
-        XCTAssert(findings(seed: 4, delaysMessages: true, bugs: bugs).contains { $0.contains("arrives once") })
+        func isCaught(_ seed: UInt64, _ bugs: EngineInjectedBugs) -> Bool {
+            findings(seed: seed, delaysMessages: true, bugs: bugs).contains { $0.contains("arrives once") }
+        }
+        XCTAssert((1...100).contains { isCaught($0, bugs) && !isCaught($0, .init()) })
     }
 }

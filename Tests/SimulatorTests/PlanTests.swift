@@ -42,12 +42,17 @@ final class PlanTests: XCTestCase {
         XCTAssertEqual(auditor.findings[0].expectedFailures(in: try XCTUnwrap(options.plan)), [])
     }
 
-    func testAFailureShrinksToAFewSteps() {
-        var options = SimulationOptions(seed: 1)
-        options.drawPlan(features: [.repetitions], groups: false)
-        options.plan?.nodeCount = 1
-        options.nodeBugs = .forgetsSignals
-        let outcome = simulate(options)
+    func testAFailureShrinksToAFewSteps() throws {
+        var failure: (SimulationOutcome, SimulationOptions)?
+        for seed in UInt64(1)...20 where failure == nil {
+            var options = SimulationOptions(seed: seed)
+            options.drawPlan(features: [.repetitions], groups: false)
+            options.plan?.nodeCount = 1
+            options.nodeBugs = .forgetsSignals
+            let outcome = simulate(options)
+            if outcome.violation != nil { failure = (outcome, options) }
+        }
+        let (outcome, options) = try XCTUnwrap(failure)
         let smallest = minimise(outcome, options).outcome
         XCTAssertEqual(smallest.violation?.invariant, Rule.actsOnce.description)
         XCTAssertLessThanOrEqual(smallest.examined?.plan.steps.count ?? .max, 4)

@@ -41,7 +41,9 @@ def last_words(nodes):
     return stopped.err.text
 
 
-def test_the_nodes_name_a_fatal_entry_and_continue_without_it(processes):
+def test_the_nodes_name_a_fatal_entry_and_continue_without_it(processes, monkeypatch):
+    # Swift's backtracer outlives a node that is killed while it crashes, and keeps its pipes open.
+    monkeypatch.setenv("SWIFT_BACKTRACE", "enable=no")
     nodes = processes.cluster(3)
     run_id = Player(nodes[0].channel, "fatal").run().run_id
     Player(nodes[0].channel, "other").run()

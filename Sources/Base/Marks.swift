@@ -4,7 +4,7 @@
 @inlinable @inline(__always)
 package func reached(_ name: StaticString) {
     #if DEBUG
-        markObserver?(name)
+    markObserver?(name)
     #endif
 }
 

@@ -111,7 +111,8 @@ extension Schedules {
             var progress = schedule.progress
             let notes = ScheduleTrouble.restoreNotes + (progress.state.notes.isEmpty ? "" : "; " + progress.state.notes)
             // The pause begins with the backup, because the old cluster may have acted on later times.
-            progress.pause(String(decoding: notes.utf8.prefix(900), as: UTF8.self), at: engine.newestMilliseconds, .newest)
+            progress.pause(
+                String(decoding: notes.utf8.prefix(900), as: UTF8.self), at: engine.newestMilliseconds, .newest)
             for place in progress.buffer.indices { progress.buffer[place].isRestored = true }
             for place in progress.backfills.indices { progress.backfills[place].isRestored = true }
             progress.settle(at: engine.newestMilliseconds, .newest)

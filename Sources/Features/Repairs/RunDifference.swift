@@ -112,13 +112,27 @@ struct RunDifference {
                 risk: "The \(step.title) was asked to cancel when its parent ended. It may have undone its work.",
                 of: step)
         }
-        if step.kind == .operation, !step.hasEnded, !run.isRunning { compare(openOperation: step, in: run) }
+        if !step.hasEnded, !run.isRunning { compare(unanswered: step, in: run) }
         guard step.kind == .activity || step.hasEnded else { return }
         guard step.cancelRequestID >= point.eventID || point.reason == .choice else {
             return plan.add(.staysFailed, step)
         }
         plan.add(.retried, step)
         if point.reason != .choice { compare(resumed: step) }
+    }
+
+    /// The run ended before it heard what became of this request, and the new run makes it again.
+    private mutating func compare(unanswered step: RunStep, in run: Execution) {
+        switch step.kind {
+        case .operation: compare(openOperation: step, in: run)
+        case .signal, .cancellation:
+            plan.add(.retried, step)
+            add(risk: "The \(step.title) may have been delivered, and would be sent again.", of: step)
+        case .child:
+            plan.add(.retried, step)
+            add(risk: "The \(step.title) may have started, and would run again from its beginning.", of: step)
+        case .step, .activity, .localActivity: return
+        }
     }
 
     /// Its handler is another team's, and has not stopped with the run. Nothing here says what it has done since.

@@ -104,7 +104,7 @@ struct WorkflowCode {
     }
 
     /// - Parameter tag: returns a new tag for each step.
-    /// - Parameter repeatsCron: false when the work is over, so that the cluster comes to rest.
+    /// - Parameter repeatsCron: false after the last step of the plan, so that cron workflows start no more runs.
     func commands(of workflowID: String, repeatsCron: Bool, tag: () -> String) -> [Command] {
         var commands = orders.flatMap { self.commands(for: $0, of: workflowID, tag) }
         let isBusy = !openSteps.isEmpty || !commands.isEmpty

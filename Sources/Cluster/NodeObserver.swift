@@ -20,6 +20,8 @@ public protocol NodeObserver: AnyObject, Sendable {
     func passedLeaseCheck(node: NodeID)
     /// Whether the node is to refuse its next proposal, as it does under load.
     func isOverloaded(node: NodeID) -> Bool
+    /// Whether this proposal is lost or late. If so, the observer calls `expire` in a later turn, and perhaps `send` after that.
+    func holdsUp(_ payload: [UInt8], node: NodeID, expire: @escaping () -> Void, send: @escaping () -> Void) -> Bool
     /// An empty node has made a promise durable.
     func promisedToFound()
     /// The node has closed its replica of `former`, and will switch its data directory. A crash may come before or after the switch.
@@ -32,6 +34,9 @@ public protocol NodeObserver: AnyObject, Sendable {
 extension NodeObserver {
     public func passedLeaseCheck(node: NodeID) {}
     public func isOverloaded(node: NodeID) -> Bool { false }
+    public func holdsUp(_: [UInt8], node: NodeID, expire: @escaping () -> Void, send: @escaping () -> Void) -> Bool {
+        false
+    }
     public func promisedToFound() {}
     public func willRegroup(node: NodeID, from former: GroupID, to group: GroupID) {}
     public func founds(_ group: GroupID, node: NodeID, source: GroupID?, index: LogIndex, term: Term, digest: UInt64) {}

@@ -84,14 +84,24 @@ final class LocalGroup: Group, RoutedGroup {
     ) {
         let completion = measured(commandByteCount: payload.count, answer)
         if let error = obstacle(toProposing: payload, byteCountMax) { return completion(.failure(error)) }
-        add(payload, proposal, completion: completion)
+        if !isHeldUp(payload, completion) { add(payload, proposal, completion: completion) }
+    }
+
+    /// Only the simulator has an observer.
+    private func isHeldUp(_ payload: [UInt8], _ answer: @escaping CallerAnswer.Completion) -> Bool {
+        guard let observer = raft.observer, id != .membership else { return false }
+        return observer.holdsUp(payload, node: node.id) {
+            answer(.failure(.outcomeUnknown("the command is held up on its way to the log")))
+        } send: { [weak self] in
+            if self?.obstacle(toProposing: payload, .max) == nil { self?.add(payload, nil) { _ in } }
+        }
     }
 
     /// For the few entries that calls or other groups wait for. They need no lease, and neither load nor the disk's reserve stops them.
     func proposeUrgently(_ payload: [UInt8], completion: @escaping CallerAnswer.Completion) {
         if node.phase == .stopped { return completion(.failure(.shuttingDown)) }
         if let error = sequenceRefusal { return completion(.failure(error)) }
-        add(payload, nil, completion: completion)
+        if !isHeldUp(payload, completion) { add(payload, nil, completion: completion) }
     }
 
     private func add(_ payload: [UInt8], _ proposal: AnyObject?, completion: @escaping CallerAnswer.Completion) {

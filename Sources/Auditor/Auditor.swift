@@ -29,18 +29,23 @@ package final class Auditor {
     private(set) var revivedIDs: Set<String> = []
     /// Workflow ids whose activities an operator has sent back to their first attempts.
     private(set) var restartedIDs: Set<String> = []
-    /// Nil while all schedules have had a policy that allows overlaps.
-    package var exclusiveSchedule: String?
-    /// The reasons with which schedules terminate runs are the server's.
-    package var schedulesTerminate = false
+    /// How the workflow ids of the schedules begin whose policies allow no overlaps, and of those that terminate runs.
+    package var exclusiveSchedules: [String] = []
+    package var terminatingSchedules: [String] = []
+    package var namespaces = NamespaceNotes()
+    /// The URLs that have accepted a callback.
+    private(set) var webhooks: Set<String> = []
+    /// What handlers have seen, by the tags of their operations.
+    private(set) var requestIDs: [String: Set<String>] = [:]
     private var values: [String: [UInt64: [UInt8]]] = [:]
 
     package init() {}
 
-    /// Each rule has at most one finding.
-    package func report(_ rule: Rule, _ detail: @autoclosure () -> String) {
-        guard !findings.contains(where: { $0.rule == rule }) else { return }
-        let finding = Finding(rule: rule, detail: detail())
+    /// Each rule has at most one finding for each workflow id.
+    /// - Parameter workflowID: needed where a known fault must not excuse the findings of other workflows.
+    package func report(_ rule: Rule, of workflowID: String? = nil, _ detail: @autoclosure () -> String) {
+        guard !findings.contains(where: { $0.rule == rule && $0.workflowID == workflowID }) else { return }
+        let finding = Finding(rule: rule, workflowID: workflowID, detail: detail())
         findings.append(finding)
         onFinding(finding)
     }
@@ -56,6 +61,11 @@ package final class Auditor {
     package func note(_ decision: Decision, tag: String) { decisions[tag] = decision }
     package func note(_ attempt: Attempt) { attempts.append(attempt) }
     package func note(runID: String, of workflowID: String) { knownRuns[runID] = workflowID }
+    package func note(webhook url: String) { webhooks.insert(url) }
+
+    package func note(requestID: String, of operation: OperationName) {
+        requestIDs[operation.tag, default: []].insert(requestID)
+    }
 
     package func note(signals: [String], in runID: String, askedAt time: Nanoseconds) {
         readings.append(Reading(runID: runID, signals: Set(signals), askedAt: time))
@@ -90,6 +100,8 @@ package final class Auditor {
         // A deletion may be undone, or be in the backup.
         for run in savedRuns { incompleteIDs.insert(run.workflowID) }
         (attempts, readings, knownRuns, savedRuns) = ([], [], [:], [])
+        requestIDs = [:]
+        namespaces.deprecationTimes = [:]
     }
 
     // MARK: - The audit
@@ -105,7 +117,10 @@ package final class Auditor {
         checkChildren(evidence)
         checkTerminations(evidence)
         checkPauses(evidence)
-        checkSchedule(evidence)
+        checkResults(evidence)
+        checkOperations(evidence)
+        checkPins(evidence)
+        for prefix in exclusiveSchedules { checkSchedule(prefix, evidence) }
     }
 
     func evidence(_ stored: [Run]) -> Evidence {

@@ -49,11 +49,14 @@ package final class Call {
     package var keepsSteps = false
     private(set) var sentCount = 0
     private var refusedCount = 0
+    /// How often the server has asked early for a repetition, as at the freeze of a split.
+    private(set) var sentBackCount = 0
     private(set) var acknowledgedAt: Nanoseconds?
 
     init(_ effect: Effect, on workflowID: String?) { (self.effect, self.workflowID) = (effect, workflowID) }
 
     package func willSend() { sentCount += 1 }
+    package func wasSentBack() { sentBackCount += 1 }
     package func wasRefused() { refusedCount += 1 }
     package func wasAcknowledged(at time: Nanoseconds) { acknowledgedAt = acknowledgedAt ?? time }
 
@@ -79,11 +82,22 @@ package struct Attempt {
 /// What a worker knew and answered in a workflow task.
 package struct Decision {
     let digest: HistoryDigest
+    /// The version of the worker; empty if it has none.
+    let build: String
+    let pins: Bool
+    /// Nil unless it completes its run.
+    private(set) var result: String?
     /// The events that its commands must cause, of those that begin steps.
     let steps: [Temporal.EventType]
     let closePolicies: [Temporal.ParentClosePolicy]
 
-    package init(digest: HistoryDigest, commands: [Temporal.Command.Attributes]) {
+    package init(digest: HistoryDigest, commands: [Temporal.Command.Attributes], build: String = "", pins: Bool = false)
+    {
+        self.pins = pins
+        if case .completeWorkflowExecutionCommandAttributes(let end) = commands.last {
+            result = Temporal.text(of: end.result)
+        }
+        self.build = build
         self.digest = digest
         closePolicies = commands.compactMap {
             if case .startChildWorkflowExecutionCommandAttributes(let child) = $0 {
@@ -105,6 +119,7 @@ package struct Decision {
             case .modifyWorkflowPropertiesCommandAttributes: .workflowPropertiesModified
             case .upsertWorkflowSearchAttributesCommandAttributes: .upsertWorkflowSearchAttributes
             case .requestCancelActivityTaskCommandAttributes: .activityTaskCancelRequested
+            case .requestCancelNexusOperationCommandAttributes: .nexusOperationCancelRequested
             default: nil
             }
         }
@@ -114,7 +129,7 @@ package struct Decision {
         event.beginsStep
             || [
                 .markerRecorded, .workflowPropertiesModified, .upsertWorkflowSearchAttributes,
-                .activityTaskCancelRequested,
+                .activityTaskCancelRequested, .nexusOperationCancelRequested,
             ].contains(event.eventType)
     }
 }

@@ -21,7 +21,7 @@ extension Auditor {
             for (place, later) in traces.enumerated() {
                 for earlier in traces[..<place] where isDoubled(call, earlier, later, evidence) {
                     report(
-                        rule(against: call, actingIn: earlier.run, later.run),
+                        rule(against: call, actingIn: earlier.run, later.run), of: later.run.workflowID,
                         "\(call.effect), sent \(call.sentCount) times, is event \(earlier.event.eventID) of "
                             + "\(earlier.run.name), and event \(later.event.eventID) of run \(later.run.runID)")
                 }
@@ -32,7 +32,11 @@ extension Auditor {
     }
 
     private func rule(against call: Call, actingIn first: Run, _ second: Run) -> Rule {
-        call.effect.kind == .update && call.sentCount > 1 && first.runID != second.runID ? .updatesActOnce : .actsOnce
+        guard call.effect.kind == .update, call.sentCount > 1, first.runID != second.runID else { return .actsOnce }
+        let isContinued =
+            first.end?.eventType == .workflowExecutionContinuedAsNew
+            && second.start.continuedExecutionRunID == first.runID
+        return isContinued && call.sentCount == call.sentBackCount + 1 ? .updatesOutlastSplits : .updatesActOnce
     }
 
     /// A repetition may act again where the cluster no longer remembers the id of its request, as the manual states.
@@ -71,14 +75,21 @@ extension Auditor {
         guard let base = run.origin.flatMap({ evidence[$0.baseRunID] }), !revivedIDs.contains(run.workflowID) else {
             return
         }
-        let kept = Set(run.events.compactMap(\.signalName))
-        guard let lost = base.events.compactMap(\.signalName).first(where: { !kept.contains($0) }) else { return }
-        report(.resetsKeepSignals, "\(run.name) lacks signal \(lost) of run \(base.runID)")
+        let kept = Set(run.signals)
+        let chain = sequence(first: base) {
+            $0.end?.eventType == .workflowExecutionContinuedAsNew ? $0.nextRunID.flatMap { evidence[$0] } : nil
+        }
+        for former in chain.prefix(while: { !self.deletedRunIDs.contains($0.runID) || $0.runID == base.runID }) {
+            guard let lost = former.signals.first(where: { !kept.contains($0) }) else { continue }
+            report(.resetsKeepSignals, "\(run.name) lacks signal \(lost.prefix(40)) of run \(former.runID)")
+        }
     }
 
     private func checkReadings(_ evidence: Evidence) {
+        let signals = Dictionary(grouping: calls.filter { $0.effect.kind == .signal }, by: \.workflowID)
         for reading in readings {
-            for call in calls where call.effect.kind == .signal && !reading.signals.contains(call.effect.tag) {
+            for call in signals[evidence[reading.runID]?.workflowID] ?? []
+            where !reading.signals.contains(call.effect.tag) {
                 guard let time = call.acknowledgedAt, time < reading.askedAt, call.mustAct, call.sentCount == 1,
                     call.workflowID != nil,
                     let trace = evidence.traces(of: call.effect).first(where: { $0.run.runID == reading.runID }),

@@ -23,13 +23,13 @@ extension Auditor {
                 || evidence.closedParents(of: run).contains { $0.policy == .terminate }
         case "TerminateIfRunning WorkflowIdReusePolicy":
             return evidence.runs(of: id).contains { $0.beginsChain && $0.beginTime == run.end?.time }
-        default: return schedulesTerminate && id.hasPrefix(Self.scheduledTag)
+        default: return terminatingSchedules.contains(where: id.hasPrefix)
         }
     }
 
     /// A reset may revive an ended action beside the next one, but no action may begin beside an open run.
-    func checkSchedule(_ evidence: Evidence) {
-        guard let prefix = exclusiveSchedule, !incompleteIDs.contains(where: { $0.hasPrefix(prefix) }) else { return }
+    func checkSchedule(_ prefix: String, _ evidence: Evidence) {
+        guard !incompleteIDs.contains(where: { $0.hasPrefix(prefix) }) else { return }
         let runs = evidence.runs.filter { $0.workflowID.hasPrefix(prefix) }
         let actions = runs.filter { $0.beginsChain && $0.tag == Self.scheduledTag }
         let chains = Set(actions.map(\.runID))

@@ -28,12 +28,18 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
     package static let readsAreCurrent = Rule(.durable, "a query sees what was acknowledged before it")
     package static let actsOnce = Rule(.once, "a call acts once")
     package static let updatesActOnce = Rule(.once, "an update that is sent again acts in one run")
+    package static let updatesOutlastSplits = Rule(
+        .once, "an update that the server sends back acts before or after continue-as-new")
+    package static let operationsKeepIDs = Rule(.once, "the attempts of an operation have one request id")
     package static let refusedNeverActs = Rule(.once, "a refused call never acts")
     package static let oneOpenRun = Rule(.once, "a workflow id has one open run")
     package static let attemptsRunOnce = Rule(.steps, "an attempt runs once")
     package static let recordedStepsRest = Rule(.steps, "a recorded step never runs again")
     package static let decisionsFollowHistory = Rule(.history, "a worker decides by the stored history")
     package static let commandsAreRecorded = Rule(.history, "the history has the commands of each task")
+    package static let resultsAreTrue = Rule(.history, "a run hears the result that the other run has")
+    package static let listsFollowHistory = Rule(.history, "a list agrees with the history")
+    package static let pinsHold = Rule(.history, "a pinned run stays on its version")
     package static let revisionsAreUnique = Rule(.history, "a revision names one value")
     package static let messagesArriveOnce = Rule(.messages, "a message arrives once")
     package static let messagesKeepOrder = Rule(.messages, "the messages of a chain of runs keep their order")
@@ -49,6 +55,8 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
     package static let replacedClusterRests = Rule(.oneCluster, "a replaced cluster does not serve")
     package static let archiveRestores = Rule(.restorable, "the archive restores to the time that the status names")
     package static let endsHaveCauses = Rule(.noSurprises, "a termination has a cause")
+    package static let refusalsHaveCauses = Rule(
+        .noSurprises, "a namespace refuses starts only if somebody has asked for that")
     package static let pausesHold = Rule(.noSurprises, "what is paused or held gets no tasks")
     package static let controlsActOnAll = Rule(.noSurprises, "a control acts on all its activities")
     package static let schedulesKeepPolicy = Rule(.noSurprises, "a schedule keeps its overlap policy")
@@ -58,5 +66,6 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
 /// A rule that did not hold.
 package struct Finding: Sendable {
     package let rule: Rule
+    package let workflowID: String?
     package let detail: String
 }

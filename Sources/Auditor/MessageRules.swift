@@ -68,7 +68,9 @@ extension Auditor {
                         $0.step.childRunID == nil && !$0.run.isOpen && evidence.reset(ending: $0.run) == nil
                     })
                 else { continue }
-                report(.orphansRest, "\(child.name) has had a task, and \(parent.name) has ended without its start")
+                report(
+                    .orphansRest, of: child.workflowID,
+                    "\(child.name) has had a task, and \(parent.name) has ended without its start")
             }
         }
     }
@@ -76,7 +78,7 @@ extension Auditor {
 
 extension Evidence {
     /// A repair sends a failed message again.
-    fileprivate func wasReset(_ run: Run) -> Bool {
+    func wasReset(_ run: Run) -> Bool {
         runs(of: run.workflowID).contains { $0.origin?.baseRunID == run.runID }
     }
 

@@ -10,12 +10,19 @@ package struct Run {
         let time: Int64
     }
 
-    /// An activity, a timer, a child or a message.
+    /// An activity, a timer, a child, a message or a Nexus operation.
     struct Step {
         let begin: Temporal.HistoryEvent
         var end: Temporal.HistoryEvent?
         /// The first run of a child whose start is recorded.
         var childRunID: String?
+        /// The first run of the workflow that an operation's handler has started.
+        var handlerRunID: String?
+
+        var operation: OperationName? {
+            guard case .nexusOperationScheduledEventAttributes(let operation) = begin.attributes else { return nil }
+            return OperationName(operation.operation)
+        }
 
         var activity: Temporal.ActivityTaskScheduledEventAttributes? {
             if case .activityTaskScheduledEventAttributes(let activity) = begin.attributes { activity } else { nil }
@@ -44,6 +51,8 @@ package struct Run {
     private(set) var start = Temporal.WorkflowExecutionStartedEventAttributes()
     private(set) var origin: Origin?
     private(set) var steps: [Step] = []
+    /// The event that has begun such a step.
+    private(set) var stepEndedTwice: Int64?
 
     package init(workflowID: String, runID: String, events: [Temporal.HistoryEvent]) {
         (self.workflowID, self.runID, self.events) = (workflowID, runID, events)
@@ -53,13 +62,18 @@ package struct Run {
                 places[event.eventID] = steps.count
                 steps.append(Step(begin: event))
             }
-            if let place = event.endedEventID.flatMap({ places[$0] }) { steps[place].end = event }
+            if let place = event.endedEventID.flatMap({ places[$0] }) {
+                if steps[place].end != nil { stepEndedTwice = event.endedEventID }
+                steps[place].end = event
+            }
             switch event.attributes {
             case .workflowExecutionStartedEventAttributes(let attributes): start = attributes
             case .childWorkflowExecutionStartedEventAttributes(let child):
                 if let place = places[child.initiatedEventID] {
                     steps[place].childRunID = child.workflowExecution?.runID
                 }
+            case .nexusOperationStartedEventAttributes(let start):
+                if let place = places[start.scheduledEventID] { steps[place].handlerRunID = start.operationToken }
             case .workflowTaskFailedEventAttributes(let failed) where failed.newRunID == runID:
                 let reason = (try? Temporal.Failure(decoding: failed.failure))?.message ?? ""
                 origin = Origin(baseRunID: failed.baseRunID, reason: reason, eventID: event.eventID, time: event.time)
@@ -71,6 +85,7 @@ package struct Run {
     package var name: String { "run \(runID) of \(workflowID)" }
     /// The first word of its input says which call, parent or schedule has begun its chain.
     var tag: String { Self.tag(inInput: start.input) }
+    var type: String { start.workflowType?.name ?? "" }
     var beginsChain: Bool { origin == nil && start.continuedExecutionRunID.isEmpty }
     var beginTime: Int64 { origin?.time ?? events.first?.time ?? 0 }
     package var isOpen: Bool { end == nil }
@@ -84,7 +99,8 @@ package struct Run {
             let step = Step(begin: event)
             let tags: [String?] = [
                 Effect(of: event)?.tag, step.signal?.signalName, step.child.map { Temporal.text(of: $0.input) },
-                step.activity?.activityID, event.endedEventID.map { "of \($0)" },
+                step.activity?.activityID, step.operation.map { "\($0.tag) \($0.workflowID)" },
+                event.endedEventID.map { "of \($0)" },
             ]
             let subject = tags.compactMap { $0 }.joined()
             return "\(event.time % 1_000_000) ms  \(event.eventID) \(event.eventType) \(subject)"
@@ -116,6 +132,14 @@ package struct Run {
 
     /// Whether the event stands before the reset point.
     func isCopied(_ event: Temporal.HistoryEvent) -> Bool { event.eventID <= origin?.eventID ?? 0 }
+
+    /// The name and the input of each.
+    var signals: [String] {
+        events.compactMap {
+            guard case .workflowExecutionSignaledEventAttributes(let signal) = $0.attributes else { return nil }
+            return "\(signal.signalName) \(Temporal.text(of: signal.input))"
+        }
+    }
 
     var hasHadTask: Bool { events.contains { $0.eventType == .workflowTaskStarted && !isCopied($0) } }
 

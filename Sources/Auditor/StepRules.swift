@@ -54,7 +54,12 @@ extension Auditor {
                     let decision = decisions[task.identity]
                 else { continue }
                 if decision.digest != digest {
-                    report(.decisionsFollowHistory, "event \(event.eventID) of \(run.name) rests on other events")
+                    report(
+                        .decisionsFollowHistory, of: run.workflowID,
+                        "event \(event.eventID) of \(run.name) rests on other events")
+                }
+                if let result = decision.result, result != run.result {
+                    report(.commandsAreRecorded, "\(run.name) lacks the result '\(result)'")
                 }
                 let effects = run.events[(place + 1)...].prefix { !$0.isOfWorkflowTask }.filter(
                     Decision.isEffectOfCommand)
@@ -62,6 +67,34 @@ extension Auditor {
                 guard effects.map(\.eventType) != decision.steps || policies != decision.closePolicies else { continue }
                 let asked = decision.steps.map { "\($0)" } + decision.closePolicies.map { "\($0)" }
                 report(.commandsAreRecorded, "event \(event.eventID) of \(run.name) is not followed by \(asked)")
+            }
+        }
+    }
+
+    func checkPins(_ evidence: Evidence) {
+        for run in evidence.runs {
+            var pin: String?
+            for event in run.events where !run.isCopied(event) {
+                guard case .workflowTaskCompletedEventAttributes(let task) = event.attributes,
+                    let decision = decisions[task.identity]
+                else { continue }
+                if let pin, pin != decision.build {
+                    report(
+                        .pinsHold,
+                        "event \(event.eventID) of \(run.name) is from '\(decision.build)', and not from \(pin)")
+                }
+                if decision.pins { pin = decision.build }
+            }
+        }
+    }
+
+    /// A repair gives a failed operation a new request id.
+    func checkOperations(_ evidence: Evidence) {
+        for run in evidence.runs
+        where !incompleteIDs.contains(run.workflowID) && !evidence.wasReset(run) && run.origin == nil {
+            for tag in run.steps.compactMap(\.operation?.tag) where requestIDs[tag, default: []].count > 1 {
+                report(
+                    .operationsKeepIDs, "operation \(tag) of \(run.name) has \(requestIDs[tag, default: []].sorted())")
             }
         }
     }

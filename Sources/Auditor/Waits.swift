@@ -16,15 +16,32 @@ package struct Wait: Hashable, CustomStringConvertible {
 
 // Progress: with workers at work and nothing paused, all these waits end.
 extension Auditor {
-    /// - Parameter limit: how many of the runs may work at the same time.
-    package func waits(in stored: [Run], limit: Int?) -> [Wait] {
+    /// The code of this Swift workflow does not fit its own history, so only a termination ends it.
+    package static let stallingType = "unreadable"
+
+    /// - Parameter limits: how many runs of a type may work at the same time.
+    package func waits(in stored: [Run], limits: [String: Int]) -> [Wait] {
         let evidence = evidence(stored)
         let open = evidence.runs.filter(\.isOpen)
-        let isFull = limit.map { open.count(where: \.hasHadTask) >= $0 } ?? false
-        return open.flatMap { run in
-            if run.isOfSwift { return waits(ofSwift: run) }
-            return (isFull && !run.hasHadTask ? [] : ownWaits(of: run, evidence))
-                + waitsForClosePolicy(of: run, evidence)
+        let full = limits.filter { type, limit in open.count { $0.type == type && $0.hasHadTask } >= limit }
+        return waitsForWebhooks(evidence)
+            + open.flatMap { run in
+                if run.isOfSwift { return waits(ofSwift: run) }
+                return (full[run.type] != nil && !run.hasHadTask ? [] : ownWaits(of: run, evidence))
+                    + waitsForClosePolicy(of: run, evidence)
+            }
+    }
+
+    /// A deletion ends the attempts of a callback.
+    private func waitsForWebhooks(_ evidence: Evidence) -> [Wait] {
+        evidence.runs.compactMap { run in
+            guard let url = run.start.completionCallbacks.first?.nexus?.url, url.hasSuffix("/\(run.tag)"),
+                !webhooks.contains(url),
+                !incompleteIDs.contains(run.workflowID),
+                !evidence.hasOpenRun(of: run.workflowID, after: run.start.firstExecutionRunID),
+                !evidence.runs(of: run.workflowID).contains(where: { deletedRunIDs.contains($0.runID) })
+            else { return nil }
+            return Wait(run, for: "its webhook")
         }
     }
 
@@ -35,11 +52,14 @@ extension Auditor {
             waits.append(Wait(run, for: "a workflow task after event \(event.eventID)"))
         }
         for step in run.steps where step.end == nil {
+            if let first = step.handlerRunID, evidence.hasOpenRun(of: step.operation?.workflowID ?? "", after: first) {
+                continue
+            }
             guard let childRunID = step.childRunID, let id = step.child?.workflowID else {
                 waits.append(Wait(run, for: "the end of event \(step.begin.eventID), \(step.begin.eventType)"))
                 continue
             }
-            if !evidence.runs(of: id).contains(where: { $0.isOpen && $0.start.firstExecutionRunID == childRunID }) {
+            if !evidence.hasOpenRun(of: id, after: childRunID) {
                 waits.append(Wait(run, for: "the child of event \(step.begin.eventID)", .awaitedChildrenLive))
             }
         }
@@ -47,6 +67,7 @@ extension Auditor {
     }
 
     private func waits(ofSwift run: Run) -> [Wait] {
+        guard run.type != Self.stallingType else { return [] }
         let timers = run.steps.filter { $0.end == nil }.map { Wait(run, for: "the end of event \($0.begin.eventID)") }
         let isCancelled = run.events.contains { $0.eventType == .workflowExecutionCancelRequested }
         return timers + (isCancelled ? [Wait(run, for: "its cancellation")] : [])
@@ -60,6 +81,12 @@ extension Auditor {
         return evidence.closedParents(of: child).filter { $0.policy == .terminate }.map {
             Wait(child, for: "its termination by \($0.run.name)")
         }
+    }
+}
+
+extension Evidence {
+    fileprivate func hasOpenRun(of workflowID: String, after firstRunID: String) -> Bool {
+        runs(of: workflowID).contains { $0.isOpen && $0.start.firstExecutionRunID == firstRunID }
     }
 }
 

@@ -38,6 +38,18 @@ public struct InjectedBug: Sendable {
         return options
     }
 
+    /// Adds only the mistake, without the work and the faults that lead to it.
+    package func add(to options: inout SimulationOptions) {
+        let own = self.options(seed: options.seed)
+        options.bugs.formUnion(own.bugs)
+        options.nodeBugs.formUnion(own.nodeBugs)
+        options.coreBugs.formUnion(own.coreBugs)
+        options.archiveBugs.formUnion(own.archiveBugs)
+        options.storeDistortion = own.storeDistortion ?? options.storeDistortion
+        guard let distort = own.distortion else { return }
+        options.distortion = { [earlier = options.distortion] in distort(earlier?($0) ?? $0) }
+    }
+
     static func bug(
         _ name: String, from: UInt64 = 1, seeds: UInt64 = 60, seconds: UInt64 = 40, _ weights: [Fault.Kind: Int],
         _ inject: @escaping @Sendable (inout SimulationOptions) -> Void
@@ -131,7 +143,6 @@ public struct InjectedBug: Sendable {
         scenarioBug("attempts of an operation differ in their request ids", .changesRequestIDs, .nexus),
         scenarioBug("callbacks are lost at continue-as-new", .forgetsCallbacks, .nexus),
         scenarioBug("queries wait until a run is idle", .queriesWaitForIdleness, .queries),
-        scenarioBug("a callback without a response counts as delivered", .dropsUnansweredCallbacks, .urls),
         scenarioBug("a failed export counts as done", .ignoresFailedExports, .coldStorage),
         scenarioBug("polls of ended tasks are forgotten", .forgetsPolls, .polls),
         scenarioBug("sticky timeouts are ignored", .ignoresStickyTimeouts, .stickyQueue),

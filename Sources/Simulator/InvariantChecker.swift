@@ -30,6 +30,7 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     private(set) var violation: Violation?
 
     static let figuresRule = "derived figures follow from the state"
+    static let parkRule = "a parked run has nothing to do"
 
     private struct Place: Hashable {
         let group: GroupID
@@ -104,8 +105,8 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     private var compared: [GroupID: LogIndex] = [:]
     /// When a leader last took the time from the time of day, because no node knew it any more.
     private(set) var guessedTimeAt: Nanoseconds = 0
-    private var overload = (until: Nanoseconds(0), random: SeededRandom(seed: 0))
     private var logs: [GroupID: [Entry]] = [:]
+    private(set) lazy var proposalFaults = ProposalFaults(world)
     private(set) lazy var groups = GroupChecker(self)
     /// Only a cluster that may get several groups pays for their rules.
     var checksGroups = false
@@ -131,9 +132,11 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
         onViolation(invariant, detail)
     }
 
-    func overload(for time: Nanoseconds, seed: UInt64) { overload = (world.now + time, SeededRandom(seed: seed)) }
+    func isOverloaded(node: NodeID) -> Bool { proposalFaults.refuses() }
 
-    func isOverloaded(node: NodeID) -> Bool { world.now < overload.until && overload.random.chance(perMille: 333) }
+    func holdsUp(_ payload: [UInt8], node: NodeID, expire: @escaping () -> Void, send: @escaping () -> Void) -> Bool {
+        proposalFaults.holdsUp(payload, expire: expire, send: send)
+    }
 
     // MARK: - Lives
 
@@ -335,7 +338,9 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
 
     private func observe(_ effect: Effect, _ runs: any FunctionRuns, _ entry: AppliedObservation) {
         switch effect {
-        case .checkpointRecorded(let run, let position): observeRecord(runs, run, position)
+        case .checkpointRecorded(let run, let position):
+            observeRecord(runs, run, position)
+            checkWaking(of: run, entry)
         case .completed(let run, let position): observeRecord(runs, run, position)
         case .ended(let run):
             guard let index = runs.run(run)?.endedIndex else { return }
@@ -344,6 +349,17 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
             }
         default: break
         }
+    }
+
+    /// Nobody executes a parked Swift run after a restart. If its code continues without a new event, a crash would have stalled it.
+    private func checkWaking(of id: RunID, _ entry: AppliedObservation) {
+        guard let run = (entry.machine as? EngineMachine)?.engine.cache.peek(.index(id.index)),
+            let count = run.state.function?.parkedEventCount, count > 0, count < run.history.count,
+            run.history.has(count + 1),
+            let type = run.history.event(count + 1)?.eventType,
+            type == .markerRecorded || type == .activityTaskScheduled
+        else { return }
+        fail(Self.parkRule, "run \(id) was parked at event \(count), and its code has added the next one")
     }
 
     private func observeRecord(_ runs: any FunctionRuns, _ id: RunID, _ position: UInt32) {

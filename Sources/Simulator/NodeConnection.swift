@@ -44,7 +44,9 @@ final class NodeConnection {
     ) -> ClientCall? {
         guard let channel = connected() else { return nil }
         let metadata = caller.map { Metadata(["authorization": $0]) } ?? Metadata()
-        return channel.unary(path, request.encoded(), metadata: metadata, timeout: timeout) { [weak self] result in
+        return channel.unary(path, request.encoded(), metadata: metadata, timeout: timeout) {
+            [weak self, world = simulation.world] result in
+            world.count(result)
             if case .failure(let status) = result, status.isPassing, let self, self.channel === channel { close() }
             completion(
                 result.flatMap { bytes in
@@ -90,6 +92,14 @@ final class NodeConnection {
                     completion: completion)
             }
         }
+    }
+}
+
+extension SimulatedWorld {
+    /// The retries during a fault would flatter the speed.
+    func count(_ result: Result<some Any, GRPCStatus>) {
+        if case .failure(let status) = result, status.isPassing { return }
+        callCount += 1
     }
 }
 

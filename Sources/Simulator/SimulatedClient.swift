@@ -120,6 +120,7 @@ final class SimulatedClient {
     ) {
         guard let node = anyNode() else { return }
         node.call(path, request, type, timeout: Self.callTimeout) { [unowned self] result in
+            simulation.world.count(result)
             if case .failure(let status) = result, status.isPassing, attempts > 1 {
                 after(random.draw(10...500)) { [unowned self] in
                     call(path, request, type, attempts: attempts - 1, completion: completion)

@@ -76,7 +76,6 @@ extension SimulatedWorkflow {
         registry.register("fan_out") { context, input in try await FanOut.run(context, input, effects) }
         registry.register("purchase") { context, input in try await Purchase.run(context, input, effects) }
         registry.register(Purchase.Delivery())
-        StallScenario.register(in: &registry)
         SwiftRepairScenario.register(in: &registry)
     }
 

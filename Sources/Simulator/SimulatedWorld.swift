@@ -11,6 +11,8 @@ public final class SimulatedWorld {
     public private(set) var stepCount: UInt64 = 0
     /// Over everything that has happened so far.
     public private(set) var traceHash: UInt64 = 0xCBF2_9CE4_8422_2325
+    /// The calls of clients and workers that have had a final answer.
+    var callCount = 0
     /// The loop whose code runs at the moment.
     var current: SimulatedLoop?
     /// Gets a line for everything that is traced, to find where two runs begin to differ.

@@ -39,7 +39,7 @@ extension Simulation {
         limits.workflow.retentionMillisecondsMin = RetentionScenario.retentionMilliseconds
         limits.node.resetPieceByteCount = 1 << 10
         if options.hasTightLimits {
-            limits.workflow.executingRunCountMax = 2
+            limits.workflow.executingRunCountMax = options.plan == nil ? 2 : 1
             limits.workflow.endedByteCountMax += slot
         }
         limits.state.cacheByteCount = 1 << 20

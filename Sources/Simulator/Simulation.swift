@@ -136,6 +136,7 @@ final class Simulation {
     func finish() -> SimulationOutcome {
         archive?.count(into: &statistics)
         groups?.count(into: &statistics)
+        statistics.calls = world.callCount
         statistics.entries = checker.entryCount
         statistics.leaders = checker.leaderCount
         statistics.installedSnapshots = checker.installedSnapshotCount
@@ -485,6 +486,7 @@ public func simulate(_ options: SimulationOptions) -> SimulationOutcome {
     outcome.traceHash ^= failover.traceHash
     outcome.stepCount += failover.stepCount
     outcome.virtualTime += failover.virtualTime
+    outcome.statistics.calls += failover.statistics.calls
     outcome.statistics.failover = failover.statistics.failover
     return outcome
 }

@@ -33,6 +33,8 @@ public struct SimulationStatistics: Sendable {
     public var calmScenarios = 0
     /// With `recordsCommands`: the kinds of commands that a node has accepted, such as `ExecutionCommand.reset`.
     var acceptedCommands: Set<String> = []
+    /// The calls of clients and workers that have had a final answer.
+    package var calls = 0
     public var entries = 0
     public var leaders = 0
     public var installedSnapshots = 0

@@ -6,7 +6,7 @@ extension SimulationOutcome {
         if let examined {
             return
                 "seed \(seed) \(verdict) trace \(String(traceHash, radix: 16)) virtual \(virtualTime / 1_000_000) ms "
-                + "actions \(examined.plan.steps.count) calls \(examined.callCount) runs \(s.executionsStarted) "
+                + "actions \(examined.plan.steps.count) calls \(s.calls) runs \(s.executionsStarted) "
                 + "entries \(s.entries) leaders \(s.leaders) faults \(s.faults) splits \(s.splits)"
                 + examined.expectedFailures.map { ", expected: \($0)" }.joined()
         }

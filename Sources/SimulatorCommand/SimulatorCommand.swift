@@ -118,6 +118,11 @@ struct SimulatorCommand: ProgramCommand {
     @Option(help: "Only the injected bugs whose names contain this.")
     var only = ""
 
+    @Option(
+        help:
+            "Run the seeds as usual, with the injected bugs whose names contain these texts, with commas between them.")
+    var inject = ""
+
     @Option(help: Help("Inject the bug of this number and run one seed.", isHidden: true))
     var injected: Int?
 
@@ -144,6 +149,9 @@ struct SimulatorCommand: ProgramCommand {
         }
         if let plan, givenPlan == nil {
             throw UsageError("cannot read a plan from \(plan): copy the lines below 'the plan' of a failure into it")
+        }
+        if let text = inject.split(separator: ",").first(where: { Self.bug(named: $0) == nil }) {
+            throw UsageError("no injected bug has '\(text)' in its name: --injected-bugs prints the names")
         }
         if count == 0 { throw UsageError("--count is at least 1") }
     }
@@ -199,6 +207,7 @@ struct SimulatorCommand: ProgramCommand {
             let chosen = features.split(separator: ",").compactMap { Feature(rawValue: String($0)) }
             options.drawPlan(features: chosen.isEmpty ? nil : Set(chosen), groups: shards ?? groups)
         }
+        for text in inject.split(separator: ",") { Self.bug(named: text)?.add(to: &options) }
         if options.plan != nil { return options }
         if let shards { options.usesShards = shards } else { options.drawShards() }
         if let groups = shards == true ? true : groups {
@@ -307,13 +316,15 @@ struct SimulatorCommand: ProgramCommand {
         let cost = Cost(
             processorSeconds: Cost.processorSeconds - before, virtualSeconds: Double(outcome.virtualTime) / 1e9,
             workflows: outcome.statistics.workflowsEnded, variables: outcome.statistics.variableOperations,
-            calls: outcome.examined?.callCount ?? 0)
+            calls: outcome.statistics.calls)
         return (outcome, cost)
     }
 
     // MARK: - Injected mistakes
 
     private static let bugs = InjectedBug.all + InjectedBug.uncaught
+
+    private static func bug(named text: Substring) -> InjectedBug? { bugs.first { $0.name.contains(text) } }
 
     private func runInjected(_ bug: InjectedBug, _ seed: UInt64) throws {
         var options = bug.options(seed: seed)

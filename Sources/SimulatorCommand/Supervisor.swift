@@ -86,7 +86,7 @@ struct Cost: CustomStringConvertible {
     var virtualSeconds = 0.0
     var workflows = 0
     var variables = 0
-    /// The calls of the clients and workers of plans.
+    /// The calls of clients and workers that have had a final answer.
     var calls = 0
 
     /// Of this process so far.
@@ -119,7 +119,7 @@ struct Cost: CustomStringConvertible {
             + "\(text(processorSeconds)) s of processor time: \(text(virtual / max(processorSeconds, 1e-9), 0)) times "
             + "real time on one core, \(text(virtual / max(duration, 1e-9), 0)) on all; load per virtual second: "
             + "\(text(Double(workflows) / virtual)) workflows, \(text(Double(variables) / virtual)) operations on "
-            + "variables; \(calls) calls of plans"
+            + "variables; \(calls) calls, \(text(Double(calls) / max(processorSeconds, 1e-9), 0)) for each second of processor time"
     }
 }
 

@@ -29,7 +29,7 @@ extension Action {
         client(
             "answerByID", .activities, weight: 2, [.id, .word(["completing", "failing", "beating", "cancelled"])],
             answerByID),
-        client("startActivity", .standalone, [.word(["x", "y"]), .word(["plain", "single", "slow"])]) { clients, step in
+        client("startActivity", .standalone, [.startedID, .word(["plain", "single", "slow"])]) { clients, step in
             let request = Temporal.StartActivityExecutionRequest(
                 namespace: defaultNamespace, requestID: step.tag, activityID: step[0],
                 activityType: .init(name: step[1]),
@@ -40,7 +40,7 @@ extension Action {
         client(
             "controlActivity", .standalone,
             [
-                .word(["x", "y"]),
+                .startedID,
                 .word(["unpausing", "pausing", "resetting", "changing", "ending", "stopping", "removing"]),
             ],
             controlStandalone),
@@ -53,7 +53,7 @@ extension Action {
         let rivals = [
             Temporal.UnpauseActivityRequest.methodPath, Temporal.ResetActivityRequest.methodPath,
             Temporal.StartBatchOperationRequest.methodPath,
-        ]
+        ].map { $0 + step.cast.suffix }
         let rivalCount = { rivals.reduce(clients.outside.era) { $0 + (clients.tallies[$1]?.sent ?? 0) } }
         let isAlone = rivals.allSatisfy { clients.tallies[$0]?.open ?? 0 == 0 } && clients.tallies[rivals[2]] == nil
         let countBefore = rivalCount()
@@ -63,7 +63,7 @@ extension Action {
                 step)
                 != nil,
             let after = await clients.read(describe, step), after.workflowExecutionInfo?.execution == run, isAlone,
-            rivalCount() == countBefore, !clients.isTransferring
+            rivalCount() == countBefore, !clients.transferring.contains(step.cast)
         else { return }
         let meant = before.pendingActivities.filter { $0.activityType?.name == "slow" }.map(\.activityID)
         for activity in after.pendingActivities where meant.contains(activity.activityID) && !activity.paused {
@@ -114,7 +114,9 @@ extension Action {
                 updateMask: .init(paths: ["start_to_close_timeout"]))
             await clients.write(request, step)
         case "ending":
-            await clients.write(Temporal.RequestCancelActivityExecutionRequest(namespace: space, activityID: id), step)
+            await clients.write(
+                Temporal.RequestCancelActivityExecutionRequest(namespace: space, activityID: id, requestID: step.tag),
+                step)
         case "stopping":
             await clients.write(Temporal.TerminateActivityExecutionRequest(namespace: space, activityID: id), step)
         case "removing":

@@ -10,7 +10,10 @@ extension Action {
     static let ofFaults: [Action] = [
         cluster(
             "fault", .faults, rarely: .init(counts: 1...10),
-            [.word(briefFaults.map { "\($0)Fault" }), .word(["leader", "any"]), .word(["20", "500", "3000"])]
+            [
+                .word(briefFaults.map { "\($0)Fault" }), .word(["leader", "any"]),
+                .word(["20", "20", "500", "500", "3000", "3000", "12000"]),
+            ]
         ) { exam, step in
             guard let kind = Fault.Kind(rawValue: String(step[0].dropLast("Fault".count))) else { return }
             let cluster = exam.cluster
@@ -19,11 +22,17 @@ extension Action {
             cluster.statistics.faults += 1
             cluster.inflict(fault, on: step[1] == "leader" ? exam.anyLeader(step) : nil)
         },
-        // Nodes refuse a third of their proposals, those of their own services too.
-        cluster("overload", .faults, rarely: .init(counts: 0...2), [.word(["100", "1500", "6000"])]) { exam, step in
-            exam.cluster.checker.overload(for: .milliseconds(UInt64(step[0]) ?? 1), seed: exam.choice(step))
+        cluster(
+            "proposals", .proposalFaults, rarely: .init(counts: 1...4, percents: 0...80),
+            [.word(ProposalFaults.Kind.allCases.map(\.rawValue)), .word(["1500", "6000", "20000"])]
+        ) { exam, step in
+            guard let kind = ProposalFaults.Kind(rawValue: step[0]) else { return }
+            exam.cluster.checker.proposalFaults.begin(kind, for: .milliseconds(UInt64(step[1]) ?? 1))
         },
-        cluster("mishap", .workerFaults, weight: 3, [.word(Worker.Mishap.allCases.map(\.rawValue))]) { exam, step in
+        cluster("disconnect", .workerFaults, weight: 4, [.word(["1", "20"])]) {
+            $0.anyWorker($1)?.disconnect(count: Int($1[0]) ?? 1)
+        },
+        cluster("mishap", .workerFaults, weight: 6, [.word(Worker.Mishap.allCases.map(\.rawValue))]) { exam, step in
             exam.anyWorker(step)?.mishap = Worker.Mishap(rawValue: step[0])
         },
         cluster("restartWorkers", .workerFaults, rarely: .init(counts: 1...3), [.word(["one", "all", "gracefully"])]) {
@@ -70,15 +79,21 @@ extension Action {
 
     static let ofClusters: [Action] = [
         cluster(
-            "split", .splits, rarely: .init(counts: 1...2, percents: 10...100),
-            [.word(["halving", "halving", "whole"]), .word(["toTheEnd", "toTheEnd", "aborted"])]
+            "split", .splits, rarely: .init(counts: 1...2, percents: 10...90),
+            [
+                .word(["halving", "halving", "whole"]),
+                .word(["toTheEnd", "toTheEnd", "toTheEnd", "aborted", "aborted", "stalled"]),
+            ]
         ) {
-            $0.cluster.groups?.splitDefault(halves: $1[0] == "halving", isAborted: $1[1] == "aborted")
+            $0.split(halves: $1[0] == "halving", Examination.SplitCourse(rawValue: $1[1]) ?? .toTheEnd)
         },
         cluster("backUp", .backups, rarely: .init(counts: 1...2, percents: 10...60)) { exam, step in
             exam.cluster.inflict(Fault(kind: .backUp, at: 0, duration: 0, choice: exam.choice(step)))
         },
-        cluster("restore", .backups, rarely: .init(counts: 1...1, percents: 60...80)) { exam, _ in exam.restore() },
+        cluster(
+            "restore", .backups, rarely: .init(counts: 1...1, percents: 60...80),
+            [.word(["plain", "pausingSchedules"])]
+        ) { $0.restore(pausesSchedules: $1[0] == "pausingSchedules") },
         cluster("recover", .backups, rarely: .init(counts: 0...1)) { $0.recover(choice: $0.choice($1)) },
         cluster(
             "promote", .promotions, rarely: .init(counts: 0...1, percents: 20...80),

@@ -7,8 +7,6 @@ import RaftoralTemporalMessages
 
 // What operators do to workflows.
 extension Action {
-    static let scheduleID = "schedule"
-
     static let ofOperators: [Action] = [
         client("pause", .pauses, weight: 3, [.id, .run]) { clients, step in
             let run = clients.execution(step)
@@ -60,23 +58,11 @@ extension Action {
         client(
             "batch", .batches, weight: 2,
             [
+                .id,
                 .word(["signal", "terminate", "cancel", "repair", "pauseActivities", "unpauseActivities", "stop"]),
                 .order,
             ],
             startBatch),
-        client(
-            "createSchedule", .schedules, rarely: .init(counts: 1...1, percents: 0...5),
-            [.word(["skip", "skip", "bufferOne", "allowAll", "cancelOther", "terminateOther"]), .order]
-        ) { clients, step in
-            let request = Temporal.CreateScheduleRequest(
-                namespace: defaultNamespace, scheduleID: scheduleID, schedule: schedule(step[0], step.rest(from: 1)),
-                requestID: step.tag)
-            await clients.write(request, step)
-        },
-        client("changeSchedule", .schedules, weight: 2, [.word(["trigger", "suspend", "resume", "resume", "rewrite"])])
-        {
-            await changeSchedule($0, $1)
-        },
         // What dashboards and operators read beside all that. Any answer will do, but no node may stop.
         client("look", .workflows, weight: 3, [.id, .word(["status", "queue", "list", "count", "description"])]) {
             clients, step in
@@ -96,17 +82,21 @@ extension Action {
             default: _ = await clients.read(GetOverviewRequest(), step)
             }
         },
-        client("limit", .limits, rarely: .init(counts: 1...3), [.word(["1", "2", "2", "3", "none"])]) { clients, step in
-            let limit = RunningLimit(type: workflowType, count: UInt32(step[0]) ?? 1)
-            await clients.write(SetLimitRequest(limit: limit, removes: step[0] == "none"), step)
-        },
-        client("rate", .limits, rarely: .init(counts: 0...1), [.word(["20", "5"])]) { clients, step in
+        client(
+            "limit", .limits, rarely: .init(counts: 1...1, percents: 0...10), [.id, .word(["1", "1", "2"])], setLimit),
+        client("changeLimit", .limits, rarely: .init(counts: 0...1), [.id, .word(["1", "2", "3", "none"])], setLimit),
+        client("rate", .limits, rarely: .init(counts: 0...1), [.word(["200", "40"])]) { clients, step in
             let request = Temporal.UpdateTaskQueueConfigRequest(
                 namespace: defaultNamespace, taskQueue: WorkflowCode.queue, taskQueueType: .activity,
                 updateQueueRateLimit: .init(rateLimit: .init(requestsPerSecond: Float(step[0]) ?? 1)))
             await clients.write(request, step)
         },
     ]
+
+    @Sendable private static func setLimit(_ clients: Clients, _ step: Plan.Step) async {
+        let limit = RunningLimit(type: step.cast.workflowType, count: UInt32(step[1]) ?? 1)
+        await clients.write(SetLimitRequest(limit: limit, removes: step[1] == "none"), step)
+    }
 
     @Sendable private static func reset(_ clients: Clients, _ step: Plan.Step) async {
         guard let run = await clients.run(clients.execution(step), step) else { return }
@@ -125,13 +115,13 @@ extension Action {
 
     @Sendable private static func startBatch(_ clients: Clients, _ step: Plan.Step) async {
         let query =
-            "WorkflowType = '\(workflowType)' AND ExecutionStatus = '\(step[0] == "repair" ? "Failed" : "Running")'"
+            "WorkflowType = '\(step.cast.workflowType)' AND ExecutionStatus = '\(step[1] == "repair" ? "Failed" : "Running")'"
         var request = Temporal.StartBatchOperationRequest(
             namespace: defaultNamespace, visibilityQuery: query, jobID: step.tag, reason: step.tag)
         var calls: [Call] = []
-        switch step[0] {
+        switch step[1] {
         case "signal":
-            let input = Temporal.payloads(text: "- \(step.rest(from: 1))")
+            let input = Temporal.payloads(text: "- \(step.rest(from: 2))")
             request.operation = .signalOperation(.init(signal: step.tag, input: input))
             calls = [clients.auditor.call(.signal, step.tag, on: nil)]
         case "terminate":
@@ -156,42 +146,5 @@ extension Action {
             return
         }
         await clients.write(request, step, noting: calls)
-    }
-
-    private static func schedule(_ policy: String, _ orders: String) -> Temporal.Schedule {
-        let policies: [String: Temporal.ScheduleOverlapPolicy] = [
-            "bufferOne": .bufferOne, "allowAll": .allowAll, "cancelOther": .cancelOther,
-            "terminateOther": .terminateOther,
-        ]
-        let start = Temporal.NewWorkflowExecutionInfo(
-            workflowID: Auditor.scheduledTag, workflowType: .init(name: workflowType),
-            taskQueue: .init(name: WorkflowCode.queue),
-            input: Temporal.payloads(text: "\(Auditor.scheduledTag) \(orders)"),
-            workflowTaskTimeout: WorkflowCode.taskTimeout)
-        return .init(
-            spec: .init(interval: [.init(interval: .init(seconds: 1))]), action: .init(startWorkflow: start),
-            policies: .init(overlapPolicy: policies[policy] ?? .skip, catchupWindow: .init(seconds: 10)))
-    }
-
-    private static func changeSchedule(_ clients: Clients, _ step: Plan.Step) async {
-        var patch = Temporal.SchedulePatch()
-        switch step[0] {
-        case "trigger":
-            patch.triggerImmediately = .init(scheduledTime: .init(seconds: Int64(1_000_000_000 + step.number)))
-        case "suspend": patch.pause = step.tag
-        case "resume": patch.unpause = step.tag
-        default:
-            let describe = Temporal.DescribeScheduleRequest(namespace: defaultNamespace, scheduleID: scheduleID)
-            guard let found = await clients.read(describe, step) else { return }
-            let request = Temporal.UpdateScheduleRequest(
-                namespace: defaultNamespace, scheduleID: scheduleID, schedule: found.schedule,
-                conflictToken: found.conflictToken, requestID: step.tag)
-            await clients.write(request, step)
-            return
-        }
-        await clients.write(
-            Temporal.PatchScheduleRequest(
-                namespace: defaultNamespace, scheduleID: scheduleID, patch: patch, requestID: step.tag),
-            step)
     }
 }

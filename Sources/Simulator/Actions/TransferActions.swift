@@ -18,7 +18,9 @@ extension Action {
         // The operator deletes a workflow's newest run, and brings the workflow back from its export.
         client("revive", .exports, weight: 2, [.id]) { clients, step in
             await clients.transfer(step) { tools in
-                guard let path = clients.exports[tools.workflowID] else { return }
+                guard let path = clients.exports[tools.workflowID], !clients.isImporting else { return }
+                clients.isImporting = true
+                defer { clients.isImporting = false }
                 clients.auditor.willRevive(tools.workflowID)
                 try await tools.target.call(
                     Temporal.DeleteWorkflowExecutionRequest(
@@ -28,19 +30,22 @@ extension Action {
                 try await tools.releaseHeldRuns()
             }
         },
-        client("moveAndUndo", .moves, rarely: .init(counts: 2...6), [.startedID, .word(["10", "300", "2000"])]) {
+        client("moveAndUndo", .moves, [.startedID, .word(["10", "100", "500"])]) {
             clients, step in
             await clients.transfer(step) { tools in
                 let era = clients.outside.era
                 let isMoved = (try? await tools.export(isMove: true)) != nil
-                let held = try await tools.heldRuns()
+                let held = (try? await tools.heldRuns()) ?? []
                 await clients.caller.sleep(milliseconds: UInt64(step[1]) ?? 1)
-                let stillHeld = try await tools.heldRuns()
+                let stillHeld = (try? await tools.heldRuns()) ?? held
                 for run in held where isMoved && !stillHeld.contains(run) {
                     guard await clients.run(run, step)?.isOpen == true, era == clients.outside.era else { continue }
                     clients.auditor.report(.pausesHold, "run \(run.runID) of \(run.workflowID) has left its move")
                 }
-                try await tools.runExport.undo()
+                // The manual asks for an undo that has succeeded before the next move.
+                while (try? await tools.runExport.undo()) == nil, !clients.outside.isWindingDown {
+                    await clients.caller.sleep(milliseconds: 500)
+                }
             }
         },
     ]
@@ -49,9 +54,8 @@ extension Action {
 extension Clients {
     /// A procedure may fail under faults. What it leaves held, the operator releases in the end.
     fileprivate func transfer(_ step: Plan.Step, _ procedure: (TransferTools) async throws -> Void) async {
-        guard !isTransferring else { return }
-        isTransferring = true
-        defer { isTransferring = false }
+        guard transferring.insert(step.cast).inserted else { return }
+        defer { transferring.remove(step.cast) }
         do {
             try await procedure(TransferTools(self, step))
             didSucceed(step)
@@ -105,7 +109,9 @@ final class TransferTools: TransferReporter {
     func heldRuns() async throws -> [Temporal.WorkflowExecution] {
         var runs: [Temporal.WorkflowExecution] = []
         try await target.heldRuns(workflowID: "") { page in
-            runs += page.filter { $0.stage == .exported }.map { .init(workflowID: $0.workflowID, runID: $0.runID) }
+            runs += page.filter { $0.stage == .exported && Cast(of: $0.workflowID) == step?.cast }.map {
+                .init(workflowID: $0.workflowID, runID: $0.runID)
+            }
         }
         return runs
     }

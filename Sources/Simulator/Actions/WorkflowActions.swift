@@ -7,9 +7,7 @@ import RaftoralTemporalMessages
 
 // What the clients of workflows do. `raftoral` in place of a run calls Raftoral's own API.
 extension Action {
-    static let workflowType = "ordered"
-
-    private static let option = Parameter.word(["plain", "plain", "retries", "cron", "delayed", "timeout"])
+    private static let option = Parameter.word(["plain", "plain", "retries", "cron", "delayed", "timeout", "hooked"])
     private static let conflict = Parameter.word(["refuse", "refuse", "useExisting", "terminateExisting", "failedOnly"])
     private static let target = Parameter.word(["current", "current", "current", "raftoral", "newest", "previous"])
 
@@ -27,9 +25,12 @@ extension Action {
             let runID = await clients.write(request, step, noting: [call])?.runID
             clients.outside.hear(of: runID ?? "", of: request.workflowID)
         },
-        client("startSwift", .swift, weight: 8, [.startedID, conflict]) { clients, step in
+        client(
+            "startSwift", .swift, weight: 10, [.id, conflict, .word(["plain", "plain", "plain", "plain", "stalling"])]
+        ) { clients, step in
             let request = StartWorkflowRequest(
-                workflowID: clients.workflowID(step), type: SwiftCode.type,
+                workflowID: clients.workflowID(step),
+                type: step[2] == "stalling" ? Auditor.stallingType : SwiftCode.type,
                 input: .init(data: Array("\"\(step.tag) \"".utf8)),
                 requestID: step.tag,
                 options: .init(idConflict: step[1] == "terminateExisting" ? .terminateExisting : .fail))
@@ -38,7 +39,9 @@ extension Action {
         },
         client("signal", .workflows, weight: 16, [.id, target, .order]) { clients, step in
             let (run, calls) = (clients.execution(step), [clients.call(.signal, step)])
-            let text = "- \(step.rest(from: 2))"
+            // A reset sends a large signal ahead, in pieces.
+            let text =
+                "- \(step.rest(from: 2))" + (step[2] == "large" ? " " + String(repeating: "~", count: 1_200) : "")
             guard step[1] != "raftoral" else {
                 let request = SignalWorkflowRequest(
                     workflowID: run.workflowID, name: step.tag, value: .init(data: Array(text.utf8)),
@@ -99,7 +102,7 @@ extension Action {
             clients.auditor.note(signals: Array(words.dropFirst()), in: words.first ?? "", askedAt: time)
             clients.didSucceed(step)
         },
-        client("cancel", .cancellations, weight: 2, [.id, target]) { clients, step in
+        client("cancel", .cancellations, weight: 4, [.id, target]) { clients, step in
             let (run, call) = (clients.execution(step), clients.call(.cancellation, step))
             call.mustAct = false
             guard step[1] != "raftoral" else {
@@ -131,7 +134,7 @@ extension Action {
                 workflowExecutionOptions: .init(priority: priority.encoded()), updateMask: .init(paths: ["priority"]))
             await clients.write(request, step)
         },
-        client("unstick", .workerFaults, weight: 1, [.id]) { clients, step in
+        client("unstick", .queries, weight: 1, [.id]) { clients, step in
             let run = Temporal.WorkflowExecution(workflowID: clients.workflowID(step))
             await clients.write(Temporal.ResetStickyTaskQueueRequest(namespace: defaultNamespace, execution: run), step)
         },
@@ -152,15 +155,16 @@ extension Action {
 }
 
 extension Temporal.StartWorkflowExecutionRequest {
-    init(ordered id: String, type: String = Action.workflowType, tag: String, orders: String, option: String = "") {
+    init(ordered id: String, type: String? = nil, tag: String, orders: String, option: String = "") {
         self.init(
-            namespace: defaultNamespace, workflowID: id, workflowType: .init(name: type),
+            namespace: defaultNamespace, workflowID: id, workflowType: .init(name: type ?? Cast(of: id).workflowType),
             taskQueue: .init(name: WorkflowCode.queue), input: Temporal.payloads(text: "\(tag) \(orders)"),
             workflowTaskTimeout: WorkflowCode.taskTimeout, requestID: tag)
         switch option {
         case "retries": retryPolicy = WorkflowCode.retryPolicy(attempts: 3)
         case "cron": cronSchedule = "@every 1s"
         case "delayed": workflowStartDelay = .init(milliseconds: 500)
+        case "hooked": completionCallbacks = [Webhooks.callback(tag)]
         case "timeout": workflowRunTimeout = .init(milliseconds: 1_500)
         default: break
         }

@@ -32,12 +32,13 @@ extension Examination {
         }
     }
 
-    func restore() {
+    /// - Parameter pausesSchedules: counts only with one group.
+    func restore(pausesSchedules: Bool) {
         guard cluster.backups.newest != nil || cluster.groups?.disasters.newest != nil, calmDown() else { return }
         cluster.pass(.seconds(30)) { !cluster.backups.isFetching }
         losingTime {
             if let backup = cluster.backups.newest {
-                cluster.disasters.restore(backup)
+                cluster.disasters.restore(backup, pausesSchedules: pausesSchedules)
             } else {
                 cluster.groups?.disasters.restore()
             }
@@ -57,6 +58,7 @@ extension Examination {
         let old = cluster
         wait(for: "a leader") { !leaders.isEmpty }
         let new = Simulation(old.options, beside: old)
+        new.servers = old.servers
         let standbys = Standbys(new, archive)
         (new.standbys, standbys.clusterID) = (standbys, leaders.first?.node?.clusterID ?? "")
         new.checker.onViolation = { [unowned old] in old.checker.fail($0, $1) }

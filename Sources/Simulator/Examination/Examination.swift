@@ -2,6 +2,8 @@ import RaftoralAuditor
 import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
 @_spi(Simulation) import RaftoralNode
+import RaftoralOperatorMessages
+import RaftoralTemporalMessages
 
 /// Carries out a plan on a simulated cluster, and has the auditor judge what the clients and workers have seen.
 final class Examination {
@@ -14,6 +16,8 @@ final class Examination {
     var cluster: Simulation
     var replacedCluster: Simulation?
     private var runs: [Run] = []
+    /// The auditor has found something that is not expected, or after which nothing more can be learned.
+    private var isStopped = false
     private let options: SimulationOptions
 
     /// The report of a plan with so few steps has all histories. Others have those of the workflows in their findings.
@@ -29,13 +33,23 @@ final class Examination {
         outside.addresses = { [unowned self] in
             (cluster.active + (replacedCluster?.active ?? [])).filter { !$0.isSwitchedOff }.map(\.address)
         }
-        // A reset in another shard reaches its schedule too late to keep the next action from overlapping it.
-        let mayOverlap = plan.has("allowAll") || plan.hasGroups && plan.has("reset", "repairRun", "repair")
-        outside.auditor.exclusiveSchedule = mayOverlap ? nil : Auditor.scheduledTag
-        outside.auditor.schedulesTerminate = plan.has("terminateOther")
+        outside.anyPlacement = { [unowned self] in cluster.groups.map { [namespaceGroupKey: $0.anyPlacement()] } ?? [:]
+        }
+        outside.auditor.onFinding = { [unowned self] finding in
+            let isHarmless = finding.rule.guarantee != .progress && finding.rule.guarantee != .oneCluster
+            if !isHarmless || finding.expectedFailures(in: plan).isEmpty { isStopped = true }
+        }
+        cluster.servers[Webhooks.host] = Webhooks.server(outside)
+        for cast in plan.firstSteps(of: "createSchedule").map(\.cast) {
+            let part = plan.part(of: cast)
+            // A reset in another shard reaches its schedule too late to keep the next action from overlapping it.
+            let mayOverlap = part.has("allowAll") || part.hasGroups && part.has("reset", "repairRun", "repair")
+            if !mayOverlap { outside.auditor.exclusiveSchedules.append(cast.scheduleID + "-") }
+            if part.has("terminateOther") { outside.auditor.terminatingSchedules.append(cast.scheduleID + "-") }
+        }
     }
 
-    var hasFailed: Bool { cluster.checker.violation != nil || !outside.auditor.findings.isEmpty }
+    var hasFailed: Bool { cluster.checker.violation != nil || isStopped }
 
     func run() -> SimulationOutcome {
         let phases = [begin, work, checkLastingFaults, heal, audit, checkArchive, checkNodes]
@@ -53,16 +67,19 @@ final class Examination {
             leaders.count == plan.shardCount
                 && leaders.allSatisfy { $0.node?.workflows.engine.rules.level ?? 0 >= Version.guaranteesLevel }
         }
-        workers.begin()
+        for endpoint in [Handler.endpoint, Handler.webEndpoint] where plan.usesNexus {
+            perform { await self.clients.caller.send(Temporal.CreateNexusEndpointRequest(spec: endpoint)) }
+        }
+        workers.begin(for: plan)
     }
 
     private func work() {
         cluster.isRough = true
         var time: UInt64 = 0
         for step in plan.steps where !hasFailed {
-            cluster.pass(.milliseconds(step.milliseconds - min(time, step.milliseconds)))
+            if step.milliseconds > time { cluster.pass(.milliseconds(step.milliseconds - time)) }
             time = step.milliseconds
-            switch Action.named[step.words[0]]?.body {
+            switch step.action?.body {
             case .client(let body): clients.run { [clients] in await body(clients, step) }
             case .cluster(let body):
                 outside.log.record("\(step.tag) \(step.words.joined(separator: " "))")
@@ -72,6 +89,9 @@ final class Examination {
         }
         cluster.pass(.milliseconds(200))
         cluster.isRough = false
+        outside.isWindingDown = true
+        cluster.checker.proposalFaults.end()
+        cluster.disturbedUntil = max(cluster.disturbedUntil, cluster.checker.proposalFaults.quietAt)
     }
 
     private func checkLastingFaults() {
@@ -86,7 +106,6 @@ final class Examination {
         lastingFaults.heal()
         cluster.pass(.seconds(30)) { cluster.world.now > cluster.disturbedUntil }
         cluster.endFaults()
-        outside.isWindingDown = true
         guard lastingFaults.hasHadAny else { return }
         let addresses = cluster.addresses
         perform {
@@ -198,6 +217,7 @@ extension SimulationOptions {
         (groups.nodeCount, groups.firstShardCount, groups.ledgerPauseMilliseconds) = (
             plan.nodeCount, plan.shardCount, nil
         )
+        groups.spreadPerMille = 500
         options.groupProfile = groups
         return options
     }

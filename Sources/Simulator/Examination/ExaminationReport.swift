@@ -3,7 +3,6 @@ import RaftoralAuditor
 /// What the run of a plan has covered and found.
 package struct ExaminationReport: Sendable {
     package let plan: Plan
-    package let callCount: Int
     /// The writing methods that have succeeded.
     package let methods: Set<String>
     /// The pairs of features that have met on one workflow id, as in `allMeetings`.
@@ -18,7 +17,7 @@ package struct ExaminationReport: Sendable {
     package static let allMethods = Outside.writingPaths.sorted()
 
     init(_ plan: Plan, _ outside: Outside, features: some Sequence<Set<Feature>>) {
-        (self.plan, callCount, methods) = (plan, outside.callCount, outside.methods)
+        (self.plan, methods) = (plan, outside.methods)
         meetings = features.reduce(into: []) { $0.formUnion(Self.meetings(of: $1)) }
     }
 
@@ -36,7 +35,9 @@ extension SimulationOutcome {
         for finding in findings {
             let known = expectsFailures ? finding.expectedFailures(in: plan) : []
             // A plan with two causes shows neither of them.
-            if known.count == 1 { examined?.expectedFailures.append(known[0]) }
+            if known.count == 1, examined?.expectedFailures.contains(known[0]) == false {
+                examined?.expectedFailures.append(known[0])
+            }
             guard known.isEmpty, violation == nil else { continue }
             violation = Violation(
                 invariant: finding.rule.description, detail: finding.detail, step: stepCount, time: virtualTime)

@@ -121,6 +121,13 @@ struct ExpectedFailure: Sendable {
                 """
         ) { $0.has("takeAddress") },
         .init(
+            name: "one broken link makes the status advise a recovery", issue: 75, rules: [.noNeedlessRecovery],
+            plan: """
+                nodes 1 shards 3 archive false
+                1 0 cutLink oneWay
+                """
+        ) { $0.hasGroups && $0.has("cutLink") },
+        .init(
             name: "the status counts a node that follows no leader", issue: 75, rules: [.statusShowsStalls],
             plan: """
                 nodes 3 shards 1 archive false
@@ -134,10 +141,11 @@ extension Plan {
     /// Whether a call may end without its outcome, so that its caller sends it again.
     fileprivate var interruptsCalls: Bool {
         let troubles: [Feature] = [
-            .splits, .faults, .lastingFaults, .workerFaults, .backups, .promotions, .moves, .exports, .limits,
+            .splits, .faults, .proposalFaults, .lastingFaults, .workerFaults, .backups, .promotions, .moves, .exports,
+            .limits,
         ]
         // An update waits for a first task that these delay, until its caller's deadline.
-        return steps.contains { Action.named[$0.words[0]].map { troubles.contains($0.feature) } == true }
+        return steps.contains { $0.action.map { troubles.contains($0.feature) } == true }
             || has("pause")
     }
 }
@@ -145,6 +153,7 @@ extension Plan {
 extension Finding {
     /// The known faults that may have caused this finding in a run of the plan.
     package func expectedFailures(in plan: Plan) -> [String] {
-        ExpectedFailure.all.filter { $0.rules.contains(rule) && $0.isPossible(plan) }.map(\.name)
+        let part = workflowID.map { plan.part(of: Cast(of: $0)) } ?? plan
+        return ExpectedFailure.all.filter { $0.rules.contains(rule) && $0.isPossible(part) }.map(\.name)
     }
 }

@@ -8,90 +8,169 @@ extension InjectedBug {
     static let ofPlans: [InjectedBug] = [
         // Reviews of release 0.4.0 found these, after 1,200 seeds of scripts had passed.
         planBug(
-            "a second reset ends a child in another shard", .endsHaveCauses, [.children, .resets], hasGroups: true,
+            "a second reset ends a child in another shard", Rule.endsHaveCauses, [.children, .resets], hasGroups: true,
             from: 75
         ) {
             $0.nodeBugs = .endsAdoptedChildren
         },
         planBug(
-            "a schedule overlaps the reset of a continued run", .schedulesKeepPolicy,
+            "a schedule overlaps the reset of a continued run", Rule.schedulesKeepPolicy,
             [.schedules, .continuations, .resets]
         ) {
             $0.nodeBugs = .forgetsContinuedActions
         },
-        planBug("a pause of several activities acts only on the last", .controlsActOnAll, [.controls]) {
+        planBug("a pause of several activities acts only on the last", Rule.controlsActOnAll, [.controls]) {
             $0.distortion = {
                 guard case .pauseActivity(var pause) = $0 else { return $0 }
                 pause.scheduledEventIDs = pause.scheduledEventIDs.suffix(1)
                 return .pauseActivity(pause)
             }
         },
-        planBug("children outlive their parent", .commandsAreRecorded, [.children]) {
+        planBug("children outlive their parent", Rule.commandsAreRecorded, [.children]) {
             $0.distortion = distortingCommands {
                 guard case .startChildWorkflowExecutionCommandAttributes(var child) = $0 else { return $0 }
                 if child.parentClosePolicy == .terminate { child.parentClosePolicy = .abandon }
                 return .startChildWorkflowExecutionCommandAttributes(child)
             }
         },
-        planBug("activities do not hear of their cancellation", .commandsAreRecorded, [.activities, .cancellations]) {
+        planBug(
+            "activities do not hear of their cancellation", Rule.commandsAreRecorded, [.activities, .cancellations]
+        ) {
             $0.distortion = distortingCommands {
                 if case .requestCancelActivityTaskCommandAttributes = $0 { nil } else { $0 }
             }
         },
-        planBug("a repeated signal with a start counts again", .actsOnce, [.repetitions]) {
+        planBug("a repeated signal with a start counts again", Rule.actsOnce, [.repetitions]) {
             $0.distortion = {
                 guard case .start(var start) = $0, start.signal != nil else { return $0 }
                 start.signal?.requestID = ""
                 return .start(start)
             }
         },
-        planBug("workers get the activities of a paused run", .pausesHold, [.pauses, .activities], from: 11) {
+        planBug("workers get the activities of a paused run", Rule.pausesHold, [.pauses, .activities], from: 11) {
             $0.nodeBugs = .ignoresPauses
         },
-        planBug("a worker keeps its cache after a restore", .decisionsFollowHistory, [.backups]) {
+        planBug("a worker keeps its cache after a restore", Rule.decisionsFollowHistory, [.backups]) {
             $0.bugs = .forgetsRestores
         },
+        planBug("a new memo is lost", Rule.commandsAreRecorded, [.attributes]) {
+            $0.distortion = distortingCommands {
+                if case .modifyWorkflowPropertiesCommandAttributes = $0 { nil } else { $0 }
+            }
+        },
+        planBug("the result of a cron run is lost", Rule.commandsAreRecorded, [.cron]) {
+            $0.distortion = distortingCommands {
+                guard case .completeWorkflowExecutionCommandAttributes = $0 else { return $0 }
+                return .completeWorkflowExecutionCommandAttributes(.init())
+            }
+        },
+        planBug("a repeated reset begins another run", Rule.actsOnce, [.resets, .repetitions]) {
+            $0.distortion = {
+                guard case .reset(var reset) = $0 else { return $0 }
+                reset.request.requestID = ""
+                return .reset(reset)
+            }
+        },
+        planBug("a deprecated namespace starts runs", Rule.acknowledgedActs, [.namespaces]) {
+            $0.distortion = {
+                guard case .updateNamespace(var update) = $0 else { return $0 }
+                update.deprecates = false
+                return .updateNamespace(update)
+            }
+        },
+        planBug("a termination only asks a run to cancel itself", Rule.acknowledgedActs, [.swift, .terminations]) {
+            $0.distortion = {
+                guard case .terminate(let end) = $0 else { return $0 }
+                return .cancel(.init(request: .init(workflowExecution: end.request.workflowExecution)))
+            }
+        },
+        planBug("a removed search attribute stays", Rule.acknowledgedActs, [.namespaces]) {
+            $0.distortion = {
+                guard case .searchAttributes(let names) = $0 else { return $0 }
+                return .searchAttributes(.init(added: names.added))
+            }
+        },
+        planBug("a piece of a reset changes a signal", Rule.resetsKeepSignals, [.resets, .continuations]) {
+            $0.distortion = {
+                guard case .resetPiece(var piece) = $0, piece.content.last == UInt8(ascii: "~") else { return $0 }
+                piece.content[piece.content.count - 1] = 0
+                return .resetPiece(piece)
+            }
+        },
+        planBug("a callback without a response counts as delivered", Rule.waitsEnd, [.webhooks]) {
+            $0.nodeBugs = .dropsUnansweredCallbacks
+        },
+        planBug("attempts of an operation differ in their request ids", Rule.operationsKeepIDs, [.nexus]) {
+            $0.nodeBugs = .changesRequestIDs
+        },
+        planBug("pinned runs follow the current version", Rule.pinsHold, [.deployments]) { $0.nodeBugs = .forgetsPins },
     ]
 
     /// The reviews found these too, and no seed is known to catch them. `--injected-bugs --only` hunts them by their names.
     package static let uncaught: [InjectedBug] = [
         planBug(
-            "an update with a start acts again after a split", .updatesActOnce, [.updates, .continuations, .splits]
+            "an update with a start acts again after a split", Rule.updatesOutlastSplits,
+            [.updates, .continuations, .splits]
         ) {
             $0.nodeBugs = .forgetsInterruptedUpdates
         },
-        planBug("a late undo releases the runs of the next move", .pausesHold, [.moves, .repetitions]) {
+        planBug(
+            "a late undo releases the runs of the next move", Rule.pausesHold, [.moves, .repetitions, .proposalFaults]
+        ) {
             $0.distortion = {
                 guard case .releaseRun(var release) = $0 else { return $0 }
                 release.heldMilliseconds = 0
                 return .releaseRun(release)
             }
         },
-        planBug("a failed admission leaves a slot unused", .waitsEnd, [.limits, .faults, .terminations]) {
+        planBug(
+            "a late deprecation hits the next namespace of its name", Rule.refusalsHaveCauses,
+            [.namespaces, .proposalFaults]
+        ) {
+            $0.distortion = {
+                guard case .updateNamespace(var update) = $0 else { return $0 }
+                update.id = ""
+                return .updateNamespace(update)
+            }
+        },
+        planBug("a failed admission leaves a slot unused", Rule.waitsEnd, [.limits, .proposalFaults, .terminations]) {
             $0.nodeBugs = .forgetsFailedAdmissions
         },
         planBug(
-            "an undelivered task stays behind when its namespace moves", .waitsEnd,
+            "an undelivered task stays behind when its namespace moves", Rule.waitsEnd,
             [.splits, .workerFaults, .activities]
         ) {
             $0.nodeBugs = .keepsTasksOfMovedRuns
         },
-        planBug("a Swift run is parked over its cancellation", .waitsEnd, [.swift, .faults]) {
+        planBug("a Swift run is parked over its cancellation", InvariantChecker.parkRule, [.swift]) {
             $0.nodeBugs = .parksOverEvents
         },
     ]
 
     private static func planBug(
-        _ name: String, _ rule: Rule, _ features: Set<Feature>, hasGroups: Bool? = nil, from: UInt64 = 1,
+        _ name: String, _ rule: some CustomStringConvertible, _ features: Set<Feature>, hasGroups: Bool? = nil,
+        from: UInt64 = 1,
         _ inject: @escaping @Sendable (inout SimulationOptions) -> Void
     ) -> InjectedBug {
         var bug = bug("plans: \(name)", from: from, seeds: 150, [:]) {
             $0.profile = nil
             $0.drawPlan(features: features, groups: hasGroups ?? features.contains(.splits))
-            $0.expectsFailures = false
             inject(&$0)
         }
         (bug.rule, bug.needsControl) = (rule.description, true)
         return bug
+    }
+
+    /// - Parameter distort: returns nil to drop the command of the worker.
+    private static func distortingCommands(
+        _ distort: @escaping @Sendable (Temporal.Command.Attributes) -> Temporal.Command.Attributes?
+    ) -> @Sendable (ExecutionCommand) -> ExecutionCommand {
+        { command in
+            guard case .completeWorkflowTask(var completion) = command else { return command }
+            completion.request.commands = completion.request.commands.compactMap {
+                $0.attributes.flatMap(distort).map { Temporal.Command(attributes: $0) }
+            }
+            return .completeWorkflowTask(completion)
+        }
     }
 }

@@ -4,16 +4,27 @@ import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
-/// After the plan, the operator ends what he has paused or held, and reads all runs until none changes or waits.
+/// After the plan, the operator ends all pauses and holds, and reads all runs until none changes or waits.
 final class Settlement {
     private let clients: Clients
-    private let plan: Plan
+    /// All words of the plan.
+    private let words: Set<String>
+    private let scheduleIDs: [String]
+    private let namespaceSteps: [Plan.Step]
     private var endedRuns: [String: Run] = [:]
 
     /// The workers are at work, so these reasons would hide a fault.
-    private static let poorExcuses: [WaitReason] = [.limit, .backlog, .noWorker, .workflowTaskFails, .activityFails]
+    private static let poorExcuses: [WaitReason] = [
+        .limit, .backlog, .noWorker, .workflowTaskFails, .activityFails, .noHandler, .operationFails,
+    ]
 
-    init(_ clients: Clients, _ plan: Plan) { (self.clients, self.plan) = (clients, plan) }
+    init(_ clients: Clients, _ plan: Plan) {
+        (self.clients, words) = (clients, Set(plan.steps.flatMap(\.words)))
+        scheduleIDs = plan.firstSteps(of: "createSchedule").map(\.cast.scheduleID)
+        namespaceSteps = plan.firstSteps(of: "useNamespace")
+    }
+
+    private func has(_ some: String...) -> Bool { some.contains(where: words.contains) }
 
     private var caller: Caller { clients.caller }
     private var now: Nanoseconds { clients.outside.now }
@@ -25,14 +36,15 @@ final class Settlement {
         let end = now + 4 * Probe.patience
         while now < end {
             await endSources()
-            if let runs = await readAll(), let limit = await readLimit() {
-                let waits = clients.auditor.waits(in: runs, limit: limit.first)
+            if let runs = await readAll(), let limits = await readLimits() {
+                let waits = clients.auditor.waits(in: runs, limits: limits)
                 since = Dictionary(waits.map { ($0, since[$0] ?? now) }) { first, _ in first }
                 let lengths = Dictionary(runs.map { ($0.runID, $0.events.count) }) { first, _ in first }
                 let isOverdue = { [now] (wait: Wait) in now - since[wait, default: now] > Probe.patience }
                 if lengths == previous, waits.allSatisfy(isOverdue), !runs.contains(where: { $0.isOpen && $0.isPaused })
                 {
                     await report(waits)
+                    for step in namespaceSteps { await clients.useNamespace(step) }
                     return runs
                 }
                 previous = lengths
@@ -47,11 +59,12 @@ final class Settlement {
 
     /// A call whose outcome is unknown may still act, so each round does this again.
     private func endSources() async {
-        if plan.has("createSchedule") {
-            await caller.send(
-                Temporal.DeleteScheduleRequest(namespace: defaultNamespace, scheduleID: Action.scheduleID))
+        for id in scheduleIDs {
+            await caller.send(Temporal.DeleteScheduleRequest(namespace: defaultNamespace, scheduleID: id))
         }
-        if plan.has("revive", "moveAndUndo") { try? await TransferTools(clients, nil).releaseHeldRuns() }
+        if has("endpoint") { await caller.send(Temporal.CreateNexusEndpointRequest(spec: Handler.endpoint)) }
+        if has("hooked") { await resendWebhooks() }
+        if has("revive", "moveAndUndo") { try? await TransferTools(clients, nil).releaseHeldRuns() }
     }
 
     private func unpause(_ runs: [Run], _ waits: [Wait]) async {
@@ -60,14 +73,24 @@ final class Settlement {
                 await caller.send(
                     Temporal.UnpauseWorkflowExecutionRequest(namespace: defaultNamespace, workflowID: run.workflowID))
             }
-            guard plan.has("pauseActivities"), waits.contains(where: { $0.runID == run.runID }) else { continue }
+            guard has("pauseActivities"), waits.contains(where: { $0.runID == run.runID }) else { continue }
             await caller.send(Temporal.UnpauseActivityRequest(unpausingAllOf: .init(workflowID: run.workflowID)))
         }
     }
 
-    private func readLimit() async -> [Int]? {
-        guard plan.has("limit") else { return [] }
-        return try? await caller.send(ListLimitsRequest()).get().limits.map { Int($0.limit.count) }
+    private func resendWebhooks() async {
+        var request = ResendCallbacksRequest(origin: Webhooks.origin)
+        repeat {
+            request.pageToken = (try? await caller.send(request).get())?.nextPageToken ?? ""
+        } while !request.pageToken.isEmpty
+    }
+
+    /// Returns the limits by their workflow types.
+    private func readLimits() async -> [String: Int]? {
+        guard has("limit", "changeLimit") else { return [:] }
+        return try? await caller.send(ListLimitsRequest()).get().limits.reduce(into: [:]) {
+            $0[$1.limit.type] = Int($1.limit.count)
+        }
     }
 
     private func readAll() async -> [Run]? {
@@ -75,8 +98,10 @@ final class Settlement {
         var runs: [Run] = []
         repeat {
             guard let page = try? await caller.send(request).get() else { return nil }
-            for execution in page.executions.compactMap(\.execution) {
+            for listed in page.executions {
+                guard let execution = listed.execution else { continue }
                 if let ended = endedRuns[execution.runID] {
+                    clients.auditor.compare(listed, with: ended)
                     runs.append(ended)
                     continue
                 }
@@ -95,7 +120,8 @@ final class Settlement {
             let request = GetWaitsRequest(namespace: defaultNamespace, runIDs: [wait.runID])
             let shown = try? await caller.send(request).get().waits.first
             if let shown, shown.isStuck, !Self.poorExcuses.contains(shown.reason) { continue }
-            clients.auditor.report(wait.rule, "\(wait), and the status is '\(shown?.summary ?? "")'")
+            clients.auditor.report(
+                wait.rule, of: wait.workflowID, "\(wait), and the status is '\(shown?.summary ?? "")'")
         }
     }
 }

@@ -168,19 +168,12 @@ final class SimulatedGroups {
             groupID: source, namespaces: names, nodeIDs: new.nodeIDs, requestID: new.requestID, halves: halves)
     }
 
-    /// Asks once to move or to halve a shard of `default`, and returns when the new nodes have its state. The freeze follows soon.
-    func splitDefault(halves: Bool, isAborted: Bool) {
-        guard freeSpares.count >= profile.nodeCount else { return }
-        let request = splitting([defaultNamespace], of: anyOwner(), halves: halves)
-        ask(request)
-        simulation.pass(.seconds(5)) {
-            let applied = simulation.leader(of: request.groupID)?.workflowGroup?.appliedIndex ?? 0
-            return machines(of: request.nodeIDs).allSatisfy { $0.workflowGroup?.appliedIndex ?? 0 >= max(1, applied) }
-        }
-        guard isAborted else { return }
-        simulation.world.schedule(after: .milliseconds(random.drawLogarithmic(5...1_000))) { [unowned self] in
-            if let plan = membership.groups.last { ask(AbortSplitRequest(groupID: plan.groupID)) }
-        }
+    /// Asks once to move or to halve a shard of `default`. Returns false if the cluster has planned no split.
+    func splitDefault(halves: Bool) -> Bool {
+        guard freeSpares.count >= profile.nodeCount else { return false }
+        let count = membership.groups.count
+        ask(splitting([defaultNamespace], of: anyOwner(), halves: halves))
+        return simulation.pass(.seconds(1)) { membership.groups.count > count }
     }
 
     /// Asks any node once. The membership shows what has come of it.

@@ -63,17 +63,19 @@ final class Disasters {
     // MARK: - `raftoral restore`
 
     /// The new cluster lacks what has happened since the backup.
-    func restore(_ backup: Backup) {
+    func restore(_ backup: Backup, pausesSchedules: Bool = false) {
         simulation.statistics.restores += 1
         simulation.operators.log.record("restores the backup of index \(backup.index)")
-        let difference = { try backup.state.difference(from: $0) }
+        var pausedCount = 0
+        let difference = { pausedCount > 0 ? nil : try backup.state.difference(from: $0) }
         replaceCluster(rule: Self.restoreRule, difference: difference) { [self] _, first in
             simulation.checker.forgetRuns()
             first.disk.setContents("/backup.sqlite", backup.file)
             return try await ClusterRestore.restore(
                 "/backup.sqlite", into: SimulatedMember.dataDirectory, address: first.address,
                 machines: Node.machines(limits: limits), disk: first.disk, work: simulation.operators.loop,
-                randomSeed: simulation.random.next(), limits: limits
+                randomSeed: simulation.random.next(), limits: limits,
+                amend: { if pausesSchedules { pausedCount = Node.pauseSchedules(in: $0) } }
             ).identity
         }
     }

@@ -33,7 +33,7 @@ func compareShards(_ plan: Plan, seed: UInt64, delaysMessages: Bool, bugs: Engin
     guard !delaysMessages else {
         let runs = shards.workflowIDs.flatMap(shards.runs).map(Run.init)
         shards.auditor.audit(runs)
-        for wait in shards.auditor.waits(in: runs, limit: nil) { shards.auditor.report(wait.rule, "\(wait)") }
+        for wait in shards.auditor.waits(in: runs, limits: [:]) { shards.auditor.report(wait.rule, "\(wait)") }
         return (shards.auditor.findings, shards.answers.count)
     }
     let oneGroup = BareCluster(shardCount: 1, bugs: bugs)
@@ -82,7 +82,7 @@ private func play(_ plan: Plan, on cluster: BareCluster, seed: UInt64, delaysMes
     for step in plan.steps {
         agenda.add(after: step.milliseconds) {
             guard step.words[0] == "split" else { return clients.perform(step) }
-            if splits { cluster.split(halves: step[0] == "halving", isCommitted: step[1] != "aborted") }
+            if splits { cluster.split(halves: step[0] == "halving", isCommitted: step[1] == "toTheEnd") }
         }
     }
     let length = plan.steps.map(\.milliseconds).max() ?? 0

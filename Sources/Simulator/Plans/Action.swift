@@ -1,6 +1,6 @@
 /// What the planner draws for one argument of an action.
 enum Parameter: Sendable {
-    /// One of the few workflow ids that all actions share.
+    /// One of the few workflow ids that the actions of a cast share.
     case id
     /// Clients mostly start the first of them, and workflows the last, or few children would find their ids free.
     case startedID, childID
@@ -40,8 +40,10 @@ struct Action: Sendable {
     var rarity: Rarity?
     var fits: @Sendable (Plan) -> Bool = { _ in true }
 
-    static let all: [Action] = [ofWorkflows, ofOperators, ofActivities, ofTransfers, ofVariables, ofFaults, ofClusters]
-        .flatMap { $0 }
+    static let all: [Action] = [
+        ofWorkflows, ofOperators, ofSchedules, ofActivities, ofNexus, ofNamespaces, ofDeployments, ofTransfers,
+        ofVariables, ofFaults, ofClusters,
+    ].flatMap { $0 }
     static let named = Dictionary(uniqueKeysWithValues: all.map { ($0.name, $0) })
 
     static func client(
@@ -64,5 +66,11 @@ struct Action: Sendable {
             rarity: rarity, fits: fits)
     }
 
-    var changesCluster: Bool { if case .cluster = body { true } else { false } }
+    /// Whether its first argument is a workflow id. Some actions take only the cast from it.
+    var hasCast: Bool {
+        switch parameters.first {
+        case .id, .startedID, .childID: true
+        default: false
+        }
+    }
 }

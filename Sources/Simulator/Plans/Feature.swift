@@ -3,17 +3,19 @@ package enum Feature: String, CaseIterable, Sendable {
     case workflows, updates, queries, activities, timers, children, messages, attributes
     case continuations, retries, cron, cancellations, terminations, deletions
     case pauses, controls, resets, repairs, batches, schedules, limits, standalone, variables, swift
-    case exports, moves, repetitions, workerFaults
-    case faults, lastingFaults, splits, backups, promotions
+    case exports, moves, repetitions, slowUpdates, nexus, webhooks, namespaces
+    case deployments, workerFaults, faults, proposalFaults, lastingFaults, splits, backups, promotions
+
+    /// Whether it concerns all casts of a plan. Each cast draws the others for itself.
+    var isOfCluster: Bool {
+        [.deployments, .workerFaults, .faults, .proposalFaults, .lastingFaults, .splits, .backups, .promotions]
+            .contains(self)
+    }
 
     /// Whether its actions aim at one workflow.
     var isOfWorkflows: Bool {
-        switch self {
-        case .workflows, .standalone, .variables, .workerFaults, .faults, .lastingFaults, .splits, .backups,
-            .promotions, .limits, .batches, .repetitions:
-            false
-        default: true
-        }
+        !isOfCluster
+            && ![.workflows, .standalone, .variables, .limits, .batches, .repetitions, .namespaces].contains(self)
     }
 
     /// The arguments that a plan has only with this feature.
@@ -30,9 +32,11 @@ package enum Feature: String, CaseIterable, Sendable {
         case .cancellations: ["askToCancel", "cancelling", "cancel"]
         case .terminations: ["terminateExisting", "terminate"]
         case .deletions: ["delete"]
-        case .resets: ["reset"]
+        case .resets: ["reset", "large"]
         case .repairs: ["repair"]
-        case .schedules: [Plan.scheduledID]
+        case .slowUpdates: ["linger"]
+        case .nexus: ["operation"]
+        case .webhooks: ["hooked"]
         default: []
         }
     }
@@ -47,6 +51,7 @@ package enum Feature: String, CaseIterable, Sendable {
         case .promotions: [.variables]
         case .lastingFaults: [.workerFaults]
         case .swift: [.cancellations]
+        case .slowUpdates: [.updates]
         default: []
         }
     }

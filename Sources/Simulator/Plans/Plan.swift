@@ -15,15 +15,15 @@ package struct Plan: Sendable, CustomStringConvertible {
         /// The name of an action, and its arguments.
         var words: [String]
 
+        var action: Action? { Action.named[words[0]] }
+        /// Only for an action that has one.
+        var cast: Cast { Cast(of: self[0]) }
         var tag: String { "t\(number)" }
         subscript(argument: Int) -> String { argument + 1 < words.count ? words[argument + 1] : "" }
 
         /// The arguments from this one on.
         func rest(from argument: Int) -> String { words.dropFirst(argument + 1).joined(separator: " ") }
     }
-
-    /// Stands for the workflow that the schedule has started last.
-    static let scheduledID = "s"
 
     /// The size of each group.
     var nodeCount = 3
@@ -61,5 +61,25 @@ package struct Plan: Sendable, CustomStringConvertible {
 
     func has(_ beginning: [String]) -> Bool { steps.contains { $0.words.starts(with: beginning) } }
 
+    /// In the order of their first steps.
+    var casts: [Cast] {
+        var seen: Set<Cast> = []
+        return steps.filter { $0.action?.hasCast == true }.map(\.cast).filter { seen.insert($0).inserted }
+    }
+
+    /// The plan without the steps of other casts.
+    func part(of cast: Cast) -> Plan {
+        var part = self
+        part.steps.removeAll { $0.action?.hasCast == true && $0.cast != cast }
+        return part
+    }
+
+    /// The first step of each cast that has this action.
+    func firstSteps(of action: String) -> [Step] {
+        var seen: Set<Cast> = []
+        return steps.filter { $0.words[0] == action && seen.insert($0.cast).inserted }
+    }
+
+    var usesNexus: Bool { has("operation", "startOperation") }
     var hasGroups: Bool { shardCount > 1 || count(of: "split") > 0 }
 }

@@ -14,6 +14,7 @@ struct Shrinker {
     }
 
     mutating func shrink(report: (String) -> Void) {
+        dropCasts()
         var count = Int.max
         while plan.steps.count < count, attemptsLeft > 0 {
             count = plan.steps.count
@@ -26,11 +27,11 @@ struct Shrinker {
 
     /// A race may need another seed for its timing, once the plan is short.
     @discardableResult
-    private mutating func attempt(_ change: (inout Plan) -> Void) -> Bool {
+    private mutating func attempt(seedCount: UInt64 = 1, _ change: (inout Plan) -> Void) -> Bool {
         var smaller = plan
         change(&smaller)
         guard smaller.description != plan.description else { return false }
-        for shift in 0..<UInt64(smaller.steps.count < 15 ? 2 : 1) where attemptsLeft > 0 {
+        for shift in 0..<max(seedCount, smaller.steps.count < 15 ? 2 : 1) where attemptsLeft > 0 {
             attemptsLeft -= 1
             var changed = options
             (changed.plan, changed.seed) = (smaller, options.seed &+ shift)
@@ -42,9 +43,20 @@ struct Shrinker {
         return false
     }
 
+    /// Most failures need one cast, or none.
+    private mutating func dropCasts() {
+        let words = outcome.violation?.detail.split { !$0.isLetter && !$0.isNumber } ?? []
+        let named = zip(words, words.dropFirst()).filter { $0.0 == "of" }.map { Cast(of: String($0.1)) }
+        for cast in plan.casts.filter(named.contains).reversed() where attempt(seedCount: 8, { $0 = $0.part(of: cast) })
+        { return }
+        for cast in plan.casts.reversed() {
+            attempt { $0.steps.removeAll { $0.action?.hasCast == true && $0.cast == cast } }
+        }
+    }
+
     /// Whole actions and whole workflows go first, the most frequent first.
     private mutating func dropWords() {
-        let words = plan.steps.flatMap { step in [step.words[0]] + (step[0].count == 1 ? [step[0]] : []) }
+        let words = plan.steps.flatMap { step in [step.words[0]] + (step.action?.hasCast == true ? [step[0]] : []) }
         let counts = Dictionary(words.map { ($0, 1) }, uniquingKeysWith: +)
         for (word, count) in counts.sorted(by: { ($1.value, $0.key) < ($0.value, $1.key) }) where count > 1 {
             attempt { $0.steps.removeAll { $0.words[0] == word || $0[0] == word } }
@@ -69,7 +81,7 @@ struct Shrinker {
         attempt { $0.shardCount = max(1, $0.shardCount - 1) }
         attempt { $0.hasArchive = false }
         for (place, step) in plan.steps.enumerated() where plan.steps.count < 15 {
-            for (argument, parameter) in (Action.named[step.words[0]]?.parameters ?? []).enumerated() {
+            for (argument, parameter) in (step.action?.parameters ?? []).enumerated() {
                 switch parameter {
                 case .word(let words): attempt { $0.steps[place].words[argument + 1] = words[0] }
                 case .order: attempt { $0.steps[place].words[(argument + 1)...] = ["idle"] }

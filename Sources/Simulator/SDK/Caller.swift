@@ -50,6 +50,7 @@ final class Caller {
         while true {
             for call in calls { call.willSend() }
             willSend()
+            let sentAt = outside.now
             let result = await attempt(Request.methodPath, bytes, timeout: .seconds(timeout)).flatMap { answer in
                 (try? Request.Answer(decoding: answer)).map { .success($0) }
                     ?? .failure(GRPCStatus(.internalError, "the answer is unreadable"))
@@ -58,7 +59,9 @@ final class Caller {
             case .success(let answer) where isFinal(answer):
                 for call in calls { call.wasAcknowledged(at: outside.now) }
                 return result
-            case .success: pause = 1
+            case .success:
+                if outside.now < sentAt + .seconds(timeout) / 2 { for call in calls { call.wasSentBack() } }
+                pause = 1
             case .failure(let status):
                 if status.isRefusal { for call in calls { call.wasRefused() } }
                 guard status.isPassing else { return result }

@@ -8,14 +8,15 @@ import RaftoralTransport
 final class Clients {
     let outside: Outside
     let machine: ClientMachine
-    /// The operator runs one export or import at a time.
-    var isTransferring = false
+    /// The operator runs one export or import at a time for each cast, and one import for all.
+    var transferring: Set<Cast> = []
+    var isImporting = false
     /// The newest file of `export` for each workflow id.
     var exports: [String: String] = [:]
     /// The revisions of variables that the clients have seen last.
     var revisions: [String: UInt64] = [:]
     private(set) var openStepCount = 0
-    /// For each writing method: the calls so far, and those whose outcome is unknown.
+    /// For each writing method, with the suffix of a cast: the calls so far, and those whose outcome is unknown.
     private(set) var tallies: [String: (sent: Int, open: Int)] = [:]
     /// The features whose steps have succeeded, for each workflow id.
     private(set) var features: [String: Set<Feature>] = [:]
@@ -46,7 +47,7 @@ final class Clients {
     // MARK: - The arguments of a step
 
     func workflowID(_ step: Plan.Step) -> String {
-        step[0] == Plan.scheduledID ? outside.scheduledID ?? step[0] : step[0]
+        outside.scheduledIDs[step[0]] ?? step[0]
     }
 
     /// By `Parameter.id` and `Parameter.run`.
@@ -68,7 +69,7 @@ final class Clients {
         isFinal: @escaping (Request.Answer) -> Bool = { _ in true }
     ) async -> Request.Answer? {
         let send: () async -> Result<Request.Answer, GRPCStatus> = { [unowned self] in
-            let (path, begin) = (Request.methodPath, outside.now)
+            let (path, begin) = (Request.methodPath + step.cast.suffix, outside.now)
             tallies[path] = (tallies[path].map { $0.sent + 1 } ?? 1, tallies[path].map { $0.open + 1 } ?? 1)
             var attemptCount = 0
             let result = await caller(of: step).send(request, noting: calls, isFinal: isFinal) { attemptCount += 1 }
@@ -97,10 +98,12 @@ final class Clients {
     func repeatWrites(ofStep number: Int) async { for repetition in repetitions[number] ?? [] { await repetition() } }
 
     func didSucceed(_ step: Plan.Step) {
-        guard let action = Action.named[step.words[0]], action.feature.isOfWorkflows || action.feature == .workflows
+        guard let action = step.action, action.hasCast, action.feature.isOfWorkflows || action.feature == .workflows
         else { return }
+        let isScheduled = outside.scheduledIDs[step[0]] != nil
+        guard isScheduled || action.feature != .schedules else { return }
         features[workflowID(step), default: []].formUnion(
-            step.words.compactMap { Feature.ofWords[$0] } + [action.feature])
+            step.words.compactMap { Feature.ofWords[$0] } + [action.feature] + (isScheduled ? [.schedules] : []))
     }
 
     /// Reads a run, so that the auditor has its history after its deletion.

@@ -4,8 +4,13 @@ struct Order: Sendable {
     let weight: Int
     var parameters: [Parameter] = []
 
+    /// What a child or a handler's workflow begins with.
+    static let firstOrders = Parameter.word(["idle", "idle", "work", "complete", "fail", "continue"])
+
     static let all: [Order] = [
         Order(verb: "idle", weight: 3),
+        // As `idle`, but a signal with it has over 1 KiB.
+        Order(verb: "large", weight: 1),
         // `doomed` fails once and for good, and its workflow with it. `single` has one attempt.
         Order(verb: "step", weight: 6, parameters: [.word(["plain", "single", "slow", "doomed"])]),
         Order(verb: "steps", weight: 2),
@@ -15,8 +20,11 @@ struct Order: Sendable {
             verb: "child", weight: 8,
             parameters: [
                 .childID, .word(["terminating", "terminating", "abandoning", "cancelling"]),
-                .word(["idle", "idle", "work", "complete", "fail", "continue"]),
+                firstOrders,
             ]),
+        Order(verb: "operation", weight: 8, parameters: [.childID, Handler.styles, firstOrders]),
+        // An update with this order completes in a later workflow task.
+        Order(verb: "linger", weight: 4),
         Order(verb: "tell", weight: 6, parameters: [.id, .word(["idle", "idle", "work", "complete", "continue"])]),
         Order(verb: "askToCancel", weight: 1, parameters: [.id]),
         Order(verb: "memo", weight: 1),

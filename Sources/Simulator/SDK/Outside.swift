@@ -9,6 +9,8 @@ final class Outside {
     let world: SimulatedWorld
     let log: EventLog
     var addresses: () -> [HostPort] = { [] }
+    /// Returns the data that puts a new namespace into some groups.
+    var anyPlacement: () -> [String: String] = { [:] }
     /// The nodes of a cluster that a promotion has replaced, and that have started since.
     var replaced: Set<HostPort> = []
     /// The plan is over.
@@ -18,8 +20,8 @@ final class Outside {
     /// The newest attempt of each workflow id: its activity id, and its run id.
     var attempts: [String: (activityID: String, runID: String)] = [:]
     private(set) var runIDs: [String: [String]] = [:]
-    private(set) var scheduledID: String?
-    private(set) var callCount = 0
+    /// The workflow that each schedule has started last, by `Cast.scheduledID`.
+    private(set) var scheduledIDs: [String: String] = [:]
     /// Rises whenever the cluster's time goes back.
     var era = 0
     /// The writing methods that have succeeded.
@@ -40,13 +42,15 @@ final class Outside {
 
     func hear(of runID: String, of workflowID: String) {
         guard !runID.isEmpty, !runIDs[workflowID, default: []].contains(runID) else { return }
-        if workflowID.hasPrefix(Auditor.scheduledTag), runIDs[workflowID] == nil { scheduledID = workflowID }
+        if workflowID.hasPrefix(Auditor.scheduledTag), runIDs[workflowID] == nil {
+            scheduledIDs[Cast(of: workflowID).scheduledID] = workflowID
+        }
         runIDs[workflowID, default: []].append(runID)
         auditor.note(runID: runID, of: workflowID)
     }
 
     func didAnswer(_ path: String, from address: HostPort, _ result: Result<[UInt8], GRPCStatus>) {
-        callCount += 1
+        world.count(result)
         switch result {
         case .success(let answer):
             guard Self.writingPaths.contains(path) else { return }

@@ -13,6 +13,22 @@ final class Worker {
     /// What goes wrong with the next task.
     enum Mishap: String, CaseIterable { case drop, late, twice, error }
 
+    struct Settings {
+        var workMillisecondsMax: UInt64
+        /// The open polls for each of its queues.
+        var pollCount: Int
+        var handlesOperations: Bool
+        /// Empty if it has no version.
+        var build = ""
+
+        var deploymentOptions: [UInt8] {
+            guard !build.isEmpty else { return [] }
+            return Temporal.WorkerDeploymentOptions(
+                deploymentName: Workers.deployment, buildID: build, workerVersioningMode: .versioned
+            ).encoded()
+        }
+    }
+
     let machine: ClientMachine
     var mishap: Mishap?
     /// The namespace could not be described, so the process ends.
@@ -23,14 +39,14 @@ final class Worker {
     private var random: SeededRandom
     private var cache: [String: WorkflowCode] = [:]
     private var failureCount = 0
-    private let workMillisecondsMax: UInt64
+    let settings: Settings
 
     private static let pollSeconds: UInt64 = 10
     private static let queue = Temporal.TaskQueue(name: WorkflowCode.queue, kind: .normal)
 
-    init(_ identity: String, on machine: ClientMachine, _ outside: Outside, workMillisecondsMax: UInt64) {
+    init(_ identity: String, on machine: ClientMachine, _ outside: Outside, _ settings: Settings) {
         (self.identity, self.machine, self.outside) = (identity, machine, outside)
-        self.workMillisecondsMax = workMillisecondsMax
+        self.settings = settings
         random = SeededRandom(seed: machine.environment.randomSeed)
         caller = Caller(outside, machine.environment, seed: random.next())
     }
@@ -46,17 +62,24 @@ final class Worker {
             for queue in [Self.queue, stickyQueue] {
                 poll(
                     Temporal.PollWorkflowTaskQueueRequest(
-                        namespace: defaultNamespace, taskQueue: queue, identity: identity, workerInstanceKey: identity)
+                        namespace: defaultNamespace, taskQueue: queue, identity: identity, workerInstanceKey: identity,
+                        deploymentOptions: settings.deploymentOptions)
                 ) {
                     [self] in await take($0, of: $1)
                 }
             }
             poll(
                 Temporal.PollActivityTaskQueueRequest(
-                    namespace: defaultNamespace, taskQueue: Self.queue, identity: identity)
+                    namespace: defaultNamespace, taskQueue: Self.queue, identity: identity,
+                    deploymentOptions: settings.deploymentOptions)
             ) {
                 [self] in await execute($0, of: $1)
             }
+            guard settings.handlesOperations else { return }
+            poll(
+                Temporal.PollNexusTaskQueueRequest(
+                    namespace: defaultNamespace, taskQueue: Self.queue, deploymentOptions: settings.deploymentOptions)
+            ) { [self] task, _ in await handle(task) }
         }
     }
 
@@ -70,13 +93,23 @@ final class Worker {
         }
     }
 
+    /// Its polls and answers break off, and it connects again.
+    func disconnect(count: Int) {
+        machine.loop.run { [self] in
+            for _ in 0..<max(0, count) {
+                caller.close()
+                await caller.sleep(milliseconds: random.draw(30...80))
+            }
+        }
+    }
+
     func end() { machine.loop.crash(endWork: { _ in }, lastRites: caller.close) }
 
     /// Each task comes with the era of its call: a frozen worker may wake up with a task that a restore has undone.
     private func poll<Request: MethodRequest>(
         _ request: Request, _ take: @escaping (Request.Answer, _ era: Int) async -> Void
     ) {
-        machine.loop.run { [self] in
+        let keepPolling: () async -> Void = { [self] in
             while machine.loop.isAlive {
                 let era = outside.era
                 if let task = try? await caller.send(request, timeout: Self.pollSeconds).get() {
@@ -87,12 +120,14 @@ final class Worker {
                 }
             }
         }
+        for _ in 0..<settings.pollCount { machine.loop.run(keepPolling) }
     }
 
     /// Takes the time of the work. Returns nil if the task gets no answer.
     private func work() async -> (fails: Bool, answerCount: Int)? {
         let mishap = self.mishap.take()
-        await caller.sleep(milliseconds: mishap == .late ? 4_500 : random.drawLogarithmic(1...workMillisecondsMax))
+        await caller.sleep(
+            milliseconds: mishap == .late ? 4_500 : random.drawLogarithmic(1...settings.workMillisecondsMax))
         return mishap == .drop ? nil : (mishap == .error, mishap == .twice ? 2 : 1)
     }
 
@@ -119,7 +154,9 @@ final class Worker {
         let messages = code.accept(task.messages)
         let commands = code.commands(
             of: execution.workflowID, repeatsCron: !outside.isWindingDown, tag: outside.nextTag)
-        outside.auditor.note(Decision(digest: digest, commands: commands), tag: tag)
+        let isPinned = !settings.build.isEmpty && ["a", "c", "e"].contains(execution.workflowID.first)
+        outside.auditor.note(
+            Decision(digest: digest, commands: commands, build: settings.build, pins: isPinned), tag: tag)
         let answers: [WorkflowCode.Command] = messages.map {
             .protocolMessageCommandAttributes(.init(messageID: $0.id))
         }
@@ -128,7 +165,9 @@ final class Worker {
             stickyAttributes: .init(workerTaskQueue: stickyQueue, scheduleToStartTimeout: .init(seconds: 2)),
             returnNewWorkflowTask: random.chance(perMille: 700),
             queryResults: task.queries.mapValues { _ in .init(resultType: .answered, answer: seen) },
-            namespace: defaultNamespace, messages: messages)
+            namespace: defaultNamespace, messages: messages,
+            versioningBehavior: settings.build.isEmpty ? .unspecified : isPinned ? .pinned : .autoUpgrade,
+            deploymentOptions: settings.deploymentOptions)
         let call = outside.auditor.call(.decision, tag, on: execution.workflowID)
         // A task that leaves no event need not be stored.
         call.mustAct = !request.commands.isEmpty
@@ -169,6 +208,27 @@ final class Worker {
             Temporal.RespondWorkflowTaskFailedRequest(
                 taskToken: task.taskToken, cause: .workflowWorkerUnhandledFailure, identity: identity,
                 namespace: defaultNamespace))
+    }
+
+    // MARK: - Nexus tasks
+
+    /// A mishap follows the handler's effect, so that the request comes again.
+    private func handle(_ task: Temporal.PollNexusTaskQueueResponse) async {
+        guard let request = task.request?.variant else { return }
+        let result = await Handler(caller: caller, auditor: outside.auditor).answer(request)
+        guard let (fails, answerCount) = await work() else { return }
+        for _ in 0..<answerCount {
+            switch fails ? .failure(Handler.Refusal()) : result {
+            case .success(let answer):
+                await caller.send(
+                    Temporal.RespondNexusTaskCompletedRequest(
+                        namespace: defaultNamespace, taskToken: task.taskToken, response: .init(variant: answer)))
+            case .failure(let refusal):
+                await caller.send(
+                    Temporal.RespondNexusTaskFailedRequest(
+                        namespace: defaultNamespace, taskToken: task.taskToken, failure: refusal.failure))
+            }
+        }
     }
 
     // MARK: - Activities

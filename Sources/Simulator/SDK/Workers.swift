@@ -2,28 +2,35 @@ import RaftoralBase
 
 /// The machines of the workers. A supervisor starts each process again when it has ended.
 final class Workers {
-    static let count = 2
+    static let deployment = "shop"
+    static let builds = ["v1", "v2"]
 
     private(set) var running: [Worker] = []
     private unowned let outside: Outside
     private let network: SimulatedNetwork
     private var random: SeededRandom
-    private let workMillisecondsMax: UInt64
     private var lifeCount = 0
     private var isOver = false
 
     init(_ outside: Outside, _ network: SimulatedNetwork) {
         (self.outside, self.network, random) = (outside, network, outside.world.random("workers"))
-        workMillisecondsMax = random.pick([5, 30, 200]) ?? 1
     }
 
-    func begin() { for place in 1...Self.count { start(on: "w\(place)") } }
+    func begin(for plan: Plan) {
+        var settings = Worker.Settings(
+            workMillisecondsMax: random.pick([5, 30, 200]) ?? 1, pollCount: random.draw(1...2),
+            handlesOperations: plan.usesNexus)
+        for (place, build) in (plan.has("deploy") ? [""] + Self.builds : ["", ""]).enumerated() {
+            settings.build = build
+            start(on: "w\(place + 1)", settings)
+        }
+    }
 
-    private func start(on host: String) {
+    private func start(on host: String, _ settings: Worker.Settings) {
         guard !isOver else { return }
         lifeCount += 1
         let machine = ClientMachine(host, network, seed: random.next())
-        let worker = Worker("\(host)-\(lifeCount)", on: machine, outside, workMillisecondsMax: workMillisecondsMax)
+        let worker = Worker("\(host)-\(lifeCount)", on: machine, outside, settings)
         worker.onFailedStart = { [unowned self, unowned worker] in
             outside.log.record("the worker on \(host) cannot describe its namespace")
             restart(worker)
@@ -41,7 +48,7 @@ final class Workers {
             network.hostDown(worker.machine.loop, silently: false)
             worker.end()
             outside.world.schedule(after: .milliseconds(random.drawLogarithmic(10...2_000))) { [unowned self] in
-                start(on: worker.machine.loop.host)
+                start(on: worker.machine.loop.host, worker.settings)
             }
         }
     }

@@ -14,6 +14,8 @@ struct WorkflowCode {
     private(set) var signals: [String] = []
     /// The updates that a reset has put into the history, and that the code has not accepted yet.
     private var admitted: [(request: Temporal.Request, eventID: Int64)] = []
+    /// The updates that it has accepted, and not completed.
+    private var lingering: [String] = []
     private var start = Temporal.WorkflowExecutionStartedEventAttributes()
     /// Those that no completed workflow task has seen.
     private var orders: [[String]] = []
@@ -59,8 +61,12 @@ struct WorkflowCode {
             }
         case .workflowExecutionUpdateAcceptedEventAttributes(let update):
             admitted.removeAll { $0.request.meta?.updateID == update.protocolInstanceID }
+            lingering.append(update.protocolInstanceID)
             let request = (try? Temporal.Request(decoding: update.acceptedRequest)) ?? .init()
             take(Self.orders(in: request).filter { Self.endings.contains($0[0]) })
+        case .workflowExecutionUpdateCompletedEventAttributes(let update):
+            lingering.removeAll { $0 == update.meta?.updateID }
+        case .nexusOperationCancelRequestedEventAttributes(let request): withdrawn.insert(request.scheduledEventID)
         case .workflowExecutionCancelRequestedEventAttributes: take([["withdraw"], ["cancel"]])
         case .activityTaskCancelRequestedEventAttributes(let request): withdrawn.insert(request.scheduledEventID)
         case .workflowTaskCompletedEventAttributes: orders = []
@@ -78,7 +84,7 @@ struct WorkflowCode {
         }
     }
 
-    /// Accepts and completes each update at once, and returns those answers.
+    /// Accepts each update, completes all but the new ones that linger, and returns those answers.
     mutating func accept(_ messages: [Temporal.Message]) -> [Temporal.Message] {
         var updates = admitted
         for message in messages
@@ -87,20 +93,29 @@ struct WorkflowCode {
             let eventID: Int64 = if case .eventID(let id) = message.sequencingID { id } else { 0 }
             updates.append((request, eventID))
         }
-        return updates.flatMap { request, eventID -> [Temporal.Message] in
-            take(Self.orders(in: request))
-            let id = request.meta?.updateID ?? ""
-            let acceptance = Temporal.Acceptance(
-                acceptedRequestMessageID: "\(id)/request", acceptedRequestSequencingEventID: eventID,
-                acceptedRequest: request.encoded())
-            let outcome = Temporal.Outcome(value: .success(Temporal.payloads(text: "1")))
-            let response = Temporal.Response(meta: .init(updateID: id), outcome: outcome.encoded())
-            return [("Acceptance", acceptance.encoded()), ("Response", response.encoded())].map { type, body in
-                .init(
-                    id: "\(id)/\(type)", protocolInstanceID: id,
-                    body: .init(typeUrl: "type.googleapis.com/temporal.api.update.v1.\(type)", value: body))
+        return lingering.map(Self.completion)
+            + updates.flatMap { request, eventID -> [Temporal.Message] in
+                take(Self.orders(in: request))
+                let id = request.meta?.updateID ?? ""
+                let acceptance = Temporal.Acceptance(
+                    acceptedRequestMessageID: "\(id)/request", acceptedRequestSequencingEventID: eventID,
+                    acceptedRequest: request.encoded())
+                let lingers = Self.orders(in: request).contains(["linger"])
+                return [Self.message("Acceptance", acceptance.encoded(), of: id)]
+                    + (lingers ? [] : [Self.completion(of: id)])
             }
-        }
+    }
+
+    private static func completion(of updateID: String) -> Temporal.Message {
+        let outcome = Temporal.Outcome(value: .success(Temporal.payloads(text: "1")))
+        let response = Temporal.Response(meta: .init(updateID: updateID), outcome: outcome.encoded())
+        return message("Response", response.encoded(), of: updateID)
+    }
+
+    private static func message(_ type: String, _ body: [UInt8], of updateID: String) -> Temporal.Message {
+        .init(
+            id: "\(updateID)/\(type)", protocolInstanceID: updateID,
+            body: .init(typeUrl: "type.googleapis.com/temporal.api.update.v1.\(type)", value: body))
     }
 
     /// - Parameter tag: returns a new tag for each step.
@@ -111,7 +126,9 @@ struct WorkflowCode {
         if orders.contains(["withdraw"]) { commands += withdrawals }
         guard repeatsCron || start.cronSchedule.isEmpty else { return commands }
         switch ending {
-        case "finish" where !isBusy, "complete": commands.append(.completeWorkflowExecutionCommandAttributes(.init()))
+        case "finish" where !isBusy, "complete":
+            let result = Temporal.payloads(text: "\(workflowID) \(signals.count)")
+            commands.append(.completeWorkflowExecutionCommandAttributes(.init(result: result)))
         case "fail":
             let failure = Temporal.Failure(message: "no luck", failureInfo: .applicationFailureInfo(.init()))
             commands.append(.failWorkflowExecutionCommandAttributes(.init(failure: failure.encoded())))
@@ -130,6 +147,8 @@ struct WorkflowCode {
             switch step.attributes {
             case .activityTaskScheduledEventAttributes:
                 .requestCancelActivityTaskCommandAttributes(.init(scheduledEventID: step.eventID))
+            case .nexusOperationScheduledEventAttributes:
+                .requestCancelNexusOperationCommandAttributes(.init(scheduledEventID: step.eventID))
             case .timerStartedEventAttributes(let timer): .cancelTimerCommandAttributes(.init(timerID: timer.timerID))
             default: nil
             }
@@ -155,6 +174,12 @@ struct WorkflowCode {
                 input: Temporal.payloads(text: "\(tag()) \(rest(3))"), workflowTaskTimeout: Self.taskTimeout,
                 parentClosePolicy: policy)
             return [.startChildWorkflowExecutionCommandAttributes(child)]
+        case "operation":
+            let operation = Temporal.ScheduleNexusOperationCommandAttributes(
+                endpoint: Handler.endpointName(order), service: Handler.service, operation: "\(tag()) \(rest(1))",
+                scheduleToCloseTimeout: order.contains("hurried") ? .init(milliseconds: 300) : nil)
+            return [.scheduleNexusOperationCommandAttributes(operation)]
+        case "linger": return commands(for: ["timer", "300"], of: workflowID, tag)
         case "tell":
             return ["idle", rest(2), "idle"].map {
                 .signalExternalWorkflowExecutionCommandAttributes(

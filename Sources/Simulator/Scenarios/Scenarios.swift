@@ -85,7 +85,7 @@ public enum ScenarioKind: Sendable {
 
     /// Seeds with spread namespaces play these besides the ordinary ones, and so some of them twice as often.
     static let acrossShards: [ScenarioKind] = [
-        .drainage, .drainage, .adoption, .adoption, .nexus, .limits, .quotas, .schedule, .overlap, .reset, .batch,
+        .drainage, .drainage, .adoption, .adoption, .nexus, .limits, .quotas, .schedule, .overlap, .batch,
     ]
 
     public static let ordinary: [ScenarioKind] = [
@@ -109,6 +109,13 @@ public enum ScenarioKind: Sendable {
         case .pause: [.pauses, .activities]
         case .children: [.children, .messages, .cancellations]
         case .withStart: [.updates, .repetitions]
+        case .cancellation: [.cancellations, .activities, .timers, .nexus]
+        case .cron: [.cron, .retries]
+        case .stall: [.swift, .terminations]
+        case .registry: [.namespaces, .nexus]
+        case .urls: [.webhooks, .nexus]
+        case .attributes: [.attributes, .namespaces]
+        case .reset: [.resets, .continuations, .children, .deletions, .repetitions]
         default: []
         }
     }
@@ -118,7 +125,7 @@ public enum ScenarioKind: Sendable {
         case .queries: QueryScenario(client)
         case .signals: SignalScenario(client)
         case .updates: UpdateScenario(client)
-        case .pause, .children, .withStart: nil
+        case .pause, .children, .withStart, .cancellation, .cron, .stall, .registry, .urls, .attributes, .reset: nil
         case .operation: OperationScenario(client)
         case .polls: PollScenario(client)
         case .stickyQueue: StickyScenario(client)
@@ -131,18 +138,11 @@ public enum ScenarioKind: Sendable {
         case .nexus: NexusScenario(client)
         case .priorities: PriorityScenario(client)
         case .schedule: ScheduleScenario(client)
-        case .urls: URLScenario(client)
-        case .cancellation: Script(client, rule: CancellationScenario.rule, write: CancellationScenario.write)
-        case .attributes: Script(client, rule: AttributeScenario.rule, write: AttributeScenario.write)
         case .coldStorage: Script(client, rule: ColdStorageScenario.rule, write: ColdStorageScenario.write)
-        case .cron: Script(client, rule: CronScenario.rule, write: CronScenario.write)
-        case .reset: Script(client, rule: ResetScenario.rule, write: ResetScenario.write)
         case .controls: Script(client, rule: ControlScenario.rule, write: ControlScenario.write)
         case .standaloneEnds: Script(client, rule: StandaloneEndScenario.rule, write: StandaloneEndScenario.write)
-        case .registry: Script(client, rule: RegistryScenario.rule, write: RegistryScenario.write)
         case .overlap: Script(client, rule: OverlapScenario.rule, write: OverlapScenario.write)
         case .jobs: Script(client, rule: JobScenario.rule, write: JobScenario.write)
-        case .stall: Script(client, rule: StallScenario.rule, write: StallScenario.write)
         case .stoppedJob: Script(client, rule: StoppedJobScenario.rule, write: StoppedJobScenario.write)
         case .completion: Script(client, rule: CompletionScenario.rule, write: CompletionScenario.write)
         case .move: Script(client, rule: MoveScenario.rule, write: MoveScenario.write)
@@ -229,7 +229,7 @@ final class Scenarios {
     }
 
     private func play() {
-        guard let kind = random.pick(simulation.profile.scenarios) else { return }
+        guard let kind = random.pick(simulation.profile.scenarios.filter(\.features.isEmpty)) else { return }
         let client = ScenarioClient(
             name: "\(kind)-\(played.count + 1)", simulation, environment, log, random: SeededRandom(seed: random.next())
         ) { [unowned self] in playLater() }

@@ -1,0 +1,115 @@
+import RaftoralTemporalMessages
+
+/// The name of a Nexus operation, which says what its handler does.
+package struct OperationName {
+    package let tag: String
+    package let workflowID: String
+    package let style: String
+    package let orders: String
+
+    package init(_ text: String) {
+        let words = text.split(separator: " ", maxSplits: 3).map(String.init) + ["", "", "", ""]
+        (tag, workflowID, style, orders) = (words[0], words[1], words[2], words[3])
+    }
+}
+
+// What one run hears of another: its children, its handlers, and the run before it.
+extension Auditor {
+    func checkResults(_ evidence: Evidence) {
+        for run in evidence.runs where !revivedIDs.contains(run.workflowID) {
+            for step in run.steps {
+                guard let (id, result) = step.reportedResult, !incompleteIDs.contains(id),
+                    result != step.operation?.tag, !evidence.runs(of: id).contains(where: { $0.result == result })
+                else { continue }
+                report(.resultsAreTrue, "event \(step.begin.eventID) of \(run.name) has the result '\(result)'")
+            }
+            if let eventID = run.stepEndedTwice {
+                report(.messagesArriveOnce, "event \(eventID) of \(run.name) has two ends")
+            }
+            checkSuccessor(of: run, evidence)
+        }
+    }
+
+    private func checkSuccessor(of run: Run, _ evidence: Evidence) {
+        guard let nextID = run.nextRunID, !nextID.isEmpty, !deletedRunIDs.contains(nextID) else { return }
+        guard let next = evidence[nextID], next.start.continuedExecutionRunID == run.runID else {
+            return report(.runsStay, "\(run.name) is not followed by run \(nextID)")
+        }
+        if case .workflowExecutionFailedEventAttributes(let end) = run.end?.attributes,
+            end.failure != next.start.continuedFailure
+        {
+            report(.resultsAreTrue, "\(next.name) lacks the failure of the run before it")
+        }
+        guard let result = run.result, result != Temporal.text(of: next.start.lastCompletionResult) else { return }
+        report(.resultsAreTrue, "\(next.name) lacks the result of the run before it")
+    }
+
+    /// - Parameter listed: what a list says of the run, while nothing changes.
+    package func compare(_ listed: Temporal.WorkflowExecutionInfo, with run: Run) {
+        var memo = (try? Temporal.Memo(decoding: run.start.memo))?.fields ?? [:]
+        func attributes(_ bytes: [UInt8]) -> [String: Temporal.Payload] {
+            (try? Temporal.SearchAttributes(decoding: bytes))?.indexedFields ?? [:]
+        }
+        var upserted: [String: Temporal.Payload] = [:]
+        for event in run.events {
+            switch event.attributes {
+            case .workflowPropertiesModifiedEventAttributes(let change):
+                memo.merge(change.upsertedMemo?.fields ?? [:]) { $1 }
+            case .upsertWorkflowSearchAttributesEventAttributes(let change):
+                upserted.merge(change.searchAttributes?.indexedFields ?? [:]) { $1 }
+            default: break
+            }
+        }
+        if upserted.contains(where: { attributes(listed.searchAttributes)[$0.key]?.data != $0.value.data }) {
+            report(.listsFollowHistory, "\(run.name) is listed with another search attribute")
+        }
+        if listed.status != run.status {
+            report(.listsFollowHistory, "\(run.name) is \(run.status), and listed as \(listed.status)")
+        }
+        if (try? Temporal.Memo(decoding: listed.memo))?.fields != memo {
+            report(.listsFollowHistory, "\(run.name) is listed with another memo")
+        }
+    }
+}
+
+extension Run.Step {
+    fileprivate var reportedResult: (workflowID: String, result: String)? {
+        switch end?.attributes {
+        case .childWorkflowExecutionCompletedEventAttributes(let end):
+            return (child?.workflowID ?? "", Temporal.text(of: end.result))
+        case .nexusOperationCompletedEventAttributes(let end):
+            let data = (try? Temporal.Payload(decoding: end.result))?.data ?? []
+            return (operation?.workflowID ?? "", String(decoding: data, as: UTF8.self))
+        default: return nil
+        }
+    }
+}
+
+extension Run {
+    var result: String? {
+        guard case .workflowExecutionCompletedEventAttributes(let end) = end?.attributes else { return nil }
+        return Temporal.text(of: end.result)
+    }
+
+    var nextRunID: String? {
+        switch end?.attributes {
+        case .workflowExecutionCompletedEventAttributes(let end): end.newExecutionRunID
+        case .workflowExecutionFailedEventAttributes(let end): end.newExecutionRunID
+        case .workflowExecutionTimedOutEventAttributes(let end): end.newExecutionRunID
+        case .workflowExecutionContinuedAsNewEventAttributes(let end): end.newExecutionRunID
+        default: nil
+        }
+    }
+
+    fileprivate var status: Temporal.WorkflowExecutionStatus {
+        switch end?.eventType {
+        case .workflowExecutionCompleted: .completed
+        case .workflowExecutionFailed: .failed
+        case .workflowExecutionCanceled: .canceled
+        case .workflowExecutionTerminated: .terminated
+        case .workflowExecutionTimedOut: .timedOut
+        case .workflowExecutionContinuedAsNew: .continuedAsNew
+        default: .running
+        }
+    }
+}

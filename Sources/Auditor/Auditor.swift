@@ -58,6 +58,10 @@ package final class Auditor {
         return call
     }
 
+    package func hasAcknowledgedCalls(since time: Nanoseconds) -> Bool {
+        calls.contains { $0.acknowledgedAt ?? 0 > time }
+    }
+
     package func note(_ decision: Decision, tag: String) { decisions[tag] = decision }
     package func note(_ attempt: Attempt) { attempts.append(attempt) }
     package func note(runID: String, of workflowID: String) { knownRuns[runID] = workflowID }

@@ -16,7 +16,7 @@ extension Auditor {
             if traces.isEmpty, call.mustAct, call.acknowledgedAt != nil, let id = call.workflowID,
                 !incompleteIDs.contains(id)
             {
-                report(.acknowledgedActs, "no run of \(id) has \(call.effect)")
+                report(.acknowledgedActs, of: id, "no run of \(id) has \(call.effect)")
             }
             for (place, later) in traces.enumerated() {
                 for earlier in traces[..<place] where isDoubled(call, earlier, later, evidence) {

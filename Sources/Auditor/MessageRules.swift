@@ -2,8 +2,33 @@ import RaftoralTemporalMessages
 
 // Messages: what workflows have sent each other. A worker tags each message and child with a number that only rises.
 extension Auditor {
+    private struct Arrival {
+        let number: Int
+        let sender: Run
+        let sentTime: Int64
+        let trace: Evidence.Trace
+    }
+
+    /// The server keeps the order by another means in each case.
+    private func rule(against second: Arrival, overtaking first: Arrival, _ evidence: Evidence) -> Rule {
+        guard first.sender.runID != second.sender.runID else { return .messagesKeepOrder }
+        let waiting = first.sentTime...max(first.sentTime, first.trace.event.time)
+        // After a failed task, signals wait for the end of the next one.
+        let hasMetFailure = evidence.runs(of: first.trace.run.workflowID).contains { run in
+            run.end?.time ?? .max >= waiting.lowerBound
+                && run.events.contains {
+                    $0.eventType == .workflowTaskFailed && !run.isCopied($0) && $0.time <= waiting.upperBound
+                }
+        }
+        if hasMetFailure { return .waitingMessagesKeepOrder }
+        let isOneChain =
+            first.sender.start.firstExecutionRunID == second.sender.start.firstExecutionRunID
+            && evidence.runs(of: first.sender.workflowID).allSatisfy { $0.origin == nil }
+        return isOneChain ? .successorsKeepOrder : .chainsKeepOrder
+    }
+
     func checkMessages(_ evidence: Evidence) {
-        var arrivals: [[String]: [(number: Int, trace: Evidence.Trace, sender: Run)]] = [:]
+        var arrivals: [[String]: [Arrival]] = [:]
         for run in evidence.runs where !revivedIDs.contains(run.workflowID) {
             for step in run.steps {
                 guard let signal = step.signal, let receiver = signal.workflowExecution?.workflowID,
@@ -27,18 +52,15 @@ extension Auditor {
                 }
                 guard !run.isCopied(step.begin), let trace = own.first, let number = Int(signal.signalName.dropFirst())
                 else { continue }
-                arrivals[[run.workflowID, receiver], default: []].append((number, trace, run))
+                arrivals[[run.workflowID, receiver], default: []].append(
+                    Arrival(number: number, sender: run, sentTime: step.begin.time, trace: trace))
             }
         }
         for (pair, messages) in arrivals.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) {
             let sent = messages.sorted { $0.number < $1.number }
             for (first, second) in zip(sent, sent.dropFirst()) where second.trace.precedes(first.trace) {
-                let isOneChain =
-                    first.sender.runID == second.sender.runID
-                    || first.sender.start.firstExecutionRunID == second.sender.start.firstExecutionRunID
-                        && evidence.runs(of: pair[0]).allSatisfy { $0.origin == nil }
                 report(
-                    isOneChain ? .messagesKeepOrder : .chainsKeepOrder,
+                    rule(against: second, overtaking: first, evidence), of: pair[0],
                     "signal w\(second.number) of \(second.sender.name) overtakes w\(first.number) in \(second.trace.run.name)"
                 )
             }

@@ -18,6 +18,6 @@ extension Auditor {
 
     package func noteRefusedStart(in namespace: String, id: String, _ message: String) {
         guard !namespaces.doomedIDs.contains(id), !namespaces.deprecatedNames.contains(namespace) else { return }
-        report(.refusalsHaveCauses, "nobody has deprecated or deleted \(namespace), \(id): \(message)")
+        report(.refusalsHaveCauses, "nobody has deprecated or deleted namespace \(namespace), \(id): \(message)")
     }
 }

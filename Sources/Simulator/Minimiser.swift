@@ -6,10 +6,12 @@ public func minimise(
     _ outcome: SimulationOutcome, _ options: SimulationOptions, attemptCountMax: Int = 200,
     report: (String) -> Void = { _ in }
 ) -> (options: SimulationOptions, outcome: SimulationOutcome) {
-    if var shrinker = Shrinker(outcome, options, attemptCountMax: 2 * attemptCountMax) {
-        shrinker.shrink(report: report)
-        return (shrinker.options, shrinker.outcome)
+    let shrunk: (SimulationOptions, SimulationOutcome)? = withoutActuallyEscaping(report) { report in
+        var shrinker = Shrinker(outcome, options, attemptCountMax: attemptCountMax, report: report)
+        shrinker?.shrink()
+        return shrinker.map { ($0.options, $0.outcome) }
     }
+    if let shrunk { return shrunk }
     guard let rule = outcome.violation?.invariant else { return (options, outcome) }
     var best = (options: options, outcome: outcome)
     var kept = outcome.schedule.indices.filter { !options.leftOut.contains($0) }

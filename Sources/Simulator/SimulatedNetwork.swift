@@ -40,6 +40,8 @@ final class SimulatedNetwork {
         /// Drawn when it is first asked for.
         fileprivate var base: Nanoseconds?
         fileprivate var factor: UInt64?
+        /// Added to each latency, as between two regions.
+        var distance: Nanoseconds = 0
     }
 
     private struct HostState { var isUp = true }
@@ -70,7 +72,10 @@ final class SimulatedNetwork {
 
     func healAll() {
         blocked.removeAll()
-        for route in routes.values { route.factor = nil }
+        for route in routes.values {
+            route.factor = nil
+            route.distance = 0
+        }
         resumeStalled()
     }
 
@@ -104,7 +109,7 @@ final class SimulatedNetwork {
         var base = route.base ?? random.drawLogarithmic(latencyRange)
         route.base = base
         if let factor = route.factor { base = min(base * factor, .seconds(2)) }
-        var time = base + random.draw(0...(base * jitterPerMille / 1000))
+        var time = route.distance + base + random.draw(0...(base * jitterPerMille / 1000))
         if lossPerMille > 0, random.chance(perMille: lossPerMille) {
             time += .milliseconds(200) << UInt64(random.draw(0...2))
         }

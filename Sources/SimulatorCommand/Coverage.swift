@@ -35,7 +35,9 @@ struct Coverage {
             guard missed.count < all.count else { continue }
             lines.append(
                 "\(all.count - missed.count) of \(all.count) \(kind == "mark" ? "marks" : "pairs of features") \(verb)")
-            if inDetail { lines += missed.map { "  never \(verb): \($0)" } }
+            guard inDetail else { continue }
+            lines += missed.map { "  never \(verb): \($0)" }
+            lines += all.filter { counts["\(kind) \($0)"] == 1 }.map { "  \(verb) by one seed: \($0)" }
         }
         guard inDetail else { return lines }
         return lines

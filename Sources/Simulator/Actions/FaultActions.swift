@@ -3,7 +3,7 @@ import RaftoralBase
 extension Action {
     private static let briefFaults: [Fault.Kind] = [
         .kill, .powerLoss, .allLosePower, .shutDown, .pause, .isolate, .split, .oneWay, .partial, .slowLink, .reset,
-        .slowDisk, .diskFull, .diskError, .transferLeader, .clockJump,
+        .slowDisk, .diskFull, .diskError, .transferLeader, .clockJump, .depose,
     ]
     private static let group = Parameter.word(["1", "2"])
 
@@ -23,14 +23,30 @@ extension Action {
             cluster.inflict(fault, on: step[1] == "leader" ? exam.anyLeader(step) : nil)
         },
         cluster(
-            "proposals", .proposalFaults, rarely: .init(counts: 1...4, percents: 0...80),
-            [.word(ProposalFaults.Kind.allCases.map(\.rawValue)), .word(["1500", "6000", "20000"])]
+            "proposals", .proposalFaults, rarely: .init(counts: 2...5, percents: 0...70),
+            [.word(["refused", "lost", "late", "late"]), .word(["1500", "6000", "20000"])]
         ) { exam, step in
             guard let kind = ProposalFaults.Kind(rawValue: step[0]) else { return }
             exam.cluster.checker.proposalFaults.begin(kind, for: .milliseconds(UInt64(step[1]) ?? 1))
         },
-        cluster("disconnect", .workerFaults, weight: 4, [.word(["1", "20"])]) {
-            $0.anyWorker($1)?.disconnect(count: Int($1[0]) ?? 1)
+        cluster("disconnect", .workerFaults, weight: 3) { $0.anyWorker($1)?.disconnect() },
+        cluster("cancelPolls", .workerFaults, rarely: .init(counts: 0...3), [.word(["100", "700"])]) { exam, step in
+            for worker in exam.workers.running { worker.cancelPolls(for: .milliseconds(UInt64(step[0]) ?? 1)) }
+        },
+        cluster("handOver", .faults, weight: 3, if: { $0.nodeCount > 1 }) { exam, step in
+            exam.cluster.inflict(Fault(kind: .transferLeader, at: 0, duration: 0, choice: exam.choice(step)))
+        },
+        // Many calls then fit between a message to another shard and its answer.
+        cluster(
+            "distance", .distances, rarely: .init(counts: 1...1, percents: 0...20), [.word(["20", "100"])],
+            if: { $0.shardCount > 1 }
+        ) { exam, step in
+            let cluster = exam.cluster
+            for near in cluster.active {
+                for far in cluster.active where cluster.groups?.group(of: far) != cluster.groups?.group(of: near) {
+                    cluster.network.route(near.host, far.host).distance = .milliseconds(UInt64(step[0]) ?? 0)
+                }
+            }
         },
         cluster("mishap", .workerFaults, weight: 6, [.word(Worker.Mishap.allCases.map(\.rawValue))]) { exam, step in
             exam.anyWorker(step)?.mishap = Worker.Mishap(rawValue: step[0])

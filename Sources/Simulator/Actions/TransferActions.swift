@@ -30,28 +30,32 @@ extension Action {
                 try await tools.releaseHeldRuns()
             }
         },
-        client("moveAndUndo", .moves, [.startedID, .word(["10", "100", "500"])]) {
+        client("moveAndUndo", .moves, [.startedID, .word(["10", "100", "500"]), .word(["once", "thrice"])]) {
             clients, step in
             await clients.transfer(step) { tools in
-                let era = clients.outside.era
-                let isMoved = (try? await tools.export(isMove: true)) != nil
-                let held = (try? await tools.heldRuns()) ?? []
-                await clients.caller.sleep(milliseconds: UInt64(step[1]) ?? 1)
-                let stillHeld = (try? await tools.heldRuns()) ?? held
-                for run in held where isMoved && !stillHeld.contains(run) {
-                    guard await clients.run(run, step)?.isOpen == true, era == clients.outside.era else { continue }
-                    clients.auditor.report(.pausesHold, "run \(run.runID) of \(run.workflowID) has left its move")
-                }
-                // The manual asks for an undo that has succeeded before the next move.
-                while (try? await tools.runExport.undo()) == nil, !clients.outside.isWindingDown {
-                    await clients.caller.sleep(milliseconds: 500)
-                }
+                for _ in 0..<(step[2] == "thrice" ? 3 : 1) { await clients.moveAndUndo(step, tools) }
             }
         },
     ]
 }
 
 extension Clients {
+    fileprivate func moveAndUndo(_ step: Plan.Step, _ tools: TransferTools) async {
+        let era = outside.era
+        let isMoved = (try? await tools.export(isMove: true)) != nil
+        let held = (try? await tools.heldRuns()) ?? []
+        await caller.sleep(milliseconds: UInt64(step[1]) ?? 1)
+        let stillHeld = (try? await tools.heldRuns()) ?? held
+        for run in held where isMoved && !stillHeld.contains(run) {
+            guard await self.run(run, step)?.isOpen == true, era == outside.era else { continue }
+            auditor.report(.pausesHold, "run \(run.runID) of \(run.workflowID) has left its move")
+        }
+        // The manual asks for an undo that has succeeded before the next move.
+        while (try? await tools.runExport.undo()) == nil, !outside.isWindingDown {
+            await caller.sleep(milliseconds: 500)
+        }
+    }
+
     /// A procedure may fail under faults. What it leaves held, the operator releases in the end.
     fileprivate func transfer(_ step: Plan.Step, _ procedure: (TransferTools) async throws -> Void) async {
         guard transferring.insert(step.cast).inserted else { return }

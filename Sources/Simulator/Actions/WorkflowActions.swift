@@ -97,7 +97,9 @@ extension Action {
                 namespace: defaultNamespace, execution: .init(workflowID: clients.workflowID(step)),
                 query: .init(queryType: "signals"))
             let time = clients.outside.now
-            guard let answer = await clients.read(request, step), answer.queryRejected == nil else { return }
+            guard let answer = try? await clients.caller(of: step).send(request, timeout: 9, patience: 5).get(),
+                answer.queryRejected == nil
+            else { return }
             let words = Temporal.text(of: answer.queryResult).split(separator: " ").map(String.init)
             clients.auditor.note(signals: Array(words.dropFirst()), in: words.first ?? "", askedAt: time)
             clients.didSucceed(step)

@@ -141,7 +141,9 @@ final class Examination {
         var outcome = cluster.finish()
         outcome.tails = (former?.tails ?? []) + outcome.tails + [("the clients", outside.log.tail)]
         let details = outside.auditor.findings.map(\.detail).joined()
-        let named = Set(runs.filter { details.contains($0.runID) }.map(\.workflowID))
+        let named = Set(
+            runs.filter { details.contains($0.runID) }.map(\.workflowID)
+                + outside.auditor.findings.compactMap(\.workflowID))
         outcome.tails += runs.filter { plan.steps.count <= Self.shortPlanStepCount || named.contains($0.workflowID) }
             .map { ($0.name, $0.summary) }
         outcome.examined = ExaminationReport(plan, outside, features: clients.features.values)

@@ -77,6 +77,25 @@ struct ExpectedFailure: Sendable {
                 """
         ) { $0.hasGroups },
         .init(
+            name: "a new run's messages overtake those that wait for a hold", issue: 72,
+            rules: [.successorsKeepOrder, .chainsKeepOrder],
+            plan: """
+                nodes 1 shards 1 archive false
+                1 0 start a plain refuse idle
+                2 500 moveAndUndo a 500 once
+                3 800 start b plain refuse tell a idle,continue
+                4 1300 signal b current tell a idle
+                """
+        ) { $0.has("moveAndUndo") },
+        .init(
+            name: "a new run's messages overtake those that wait for a task", issue: 72,
+            rules: [.waitingMessagesKeepOrder],
+            plan: """
+                nodes 1 shards 1 archive false
+                1 0 start a plain refuse continue
+                """
+        ) { $0.has("tell") },
+        .init(
             name: "a worker keeps its cache of a revived run", issue: 73, rules: [.decisionsFollowHistory],
             plan: """
                 nodes 1 shards 1 archive false
@@ -141,7 +160,8 @@ extension Plan {
     /// Whether a call may end without its outcome, so that its caller sends it again.
     fileprivate var interruptsCalls: Bool {
         let troubles: [Feature] = [
-            .splits, .faults, .proposalFaults, .lastingFaults, .workerFaults, .backups, .promotions, .moves, .exports,
+            .splits, .faults, .proposalFaults, .distances, .lastingFaults, .workerFaults, .backups, .promotions, .moves,
+            .exports,
             .limits,
         ]
         // An update waits for a first task that these delay, until its caller's deadline.

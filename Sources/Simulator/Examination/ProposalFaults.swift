@@ -4,7 +4,7 @@ import RaftoralMessages
 
 /// What happens to commands between their node and the log. The node's own services meet these faults as its callers do.
 final class ProposalFaults {
-    enum Kind: String, CaseIterable {
+    enum Kind: String {
         /// The node refuses the command at once, as under load.
         case refused
         /// The node hears after a while that the outcome is unknown.
@@ -53,7 +53,7 @@ final class ProposalFaults {
                 return true
             }
         }
-        let count = counts[field] ?? (random.chance(perMille: 500) ? 0 : Self.sparedCount)
+        let count = counts[field] ?? (random.chance(perMille: 650) ? 0 : Self.sparedCount)
         counts[field] = count + 1
         guard isActive(.lost) || isActive(.late), random.chance(perMille: 16_000 / (24 + count)) else { return false }
         var delay = Nanoseconds.milliseconds(random.drawLogarithmic(20...3_000))

@@ -31,20 +31,41 @@ final class Settlement {
 
     /// Returns nil if the runs cannot be read, or never come to rest.
     func settle() async -> [Run]? {
+        for step in namespaceSteps { await clients.useNamespace(step) }
+        guard let runs = await awaitRest() else { return nil }
+        guard !clients.auditor.findings.contains(where: { $0.rule.guarantee == .progress }) else { return runs }
+        // What the last steps have damaged may show only when a run works again.
+        for run in runs where run.isOpen {
+            for _ in 0..<2 { await signal(run) }
+        }
+        return await awaitRest()
+    }
+
+    private func signal(_ run: Run) async {
+        let tag = clients.outside.nextTag()
+        let request = Temporal.SignalWorkflowExecutionRequest(
+            namespace: defaultNamespace, workflowExecution: .init(workflowID: run.workflowID), signalName: tag,
+            requestID: tag)
+        await caller.send(request, noting: [clients.auditor.call(.signal, tag, on: run.workflowID)])
+    }
+
+    private func awaitRest() async -> [Run]? {
         var (since, previous) = ([Wait: Nanoseconds](), [String: Int]())
         var pause: UInt64 = 200
         let end = now + 4 * Probe.patience
         while now < end {
             await endSources()
+            let begin = now
             if let runs = await readAll(), let limits = await readLimits() {
                 let waits = clients.auditor.waits(in: runs, limits: limits)
                 since = Dictionary(waits.map { ($0, since[$0] ?? now) }) { first, _ in first }
                 let lengths = Dictionary(runs.map { ($0.runID, $0.events.count) }) { first, _ in first }
                 let isOverdue = { [now] (wait: Wait) in now - since[wait, default: now] > Probe.patience }
-                if lengths == previous, waits.allSatisfy(isOverdue), !runs.contains(where: { $0.isOpen && $0.isPaused })
+                // The history does not show a task that only has updates.
+                if lengths == previous, !clients.auditor.hasAcknowledgedCalls(since: begin),
+                    waits.allSatisfy(isOverdue), !runs.contains(where: { $0.isOpen && $0.isPaused })
                 {
                     await report(waits)
-                    for step in namespaceSteps { await clients.useNamespace(step) }
                     return runs
                 }
                 previous = lengths

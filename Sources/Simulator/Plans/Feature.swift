@@ -4,12 +4,15 @@ package enum Feature: String, CaseIterable, Sendable {
     case continuations, retries, cron, cancellations, terminations, deletions
     case pauses, controls, resets, repairs, batches, schedules, limits, standalone, variables, swift
     case exports, moves, repetitions, slowUpdates, nexus, webhooks, namespaces
-    case deployments, workerFaults, faults, proposalFaults, lastingFaults, splits, backups, promotions
+    case deployments, workerFaults, faults, proposalFaults, lastingFaults, distances, splits, backups, promotions
 
     /// Whether it concerns all casts of a plan. Each cast draws the others for itself.
     var isOfCluster: Bool {
-        [.deployments, .workerFaults, .faults, .proposalFaults, .lastingFaults, .splits, .backups, .promotions]
-            .contains(self)
+        [
+            .deployments, .workerFaults, .faults, .proposalFaults, .lastingFaults, .distances, .splits, .backups,
+            .promotions,
+        ]
+        .contains(self)
     }
 
     /// Whether its actions aim at one workflow.

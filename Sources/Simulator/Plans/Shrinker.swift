@@ -4,53 +4,86 @@ struct Shrinker {
     private(set) var outcome: SimulationOutcome
     private var plan: Plan
     private let rule: String
-    private var attemptsLeft: Int
+    /// A run costs its steps, and `setUpStepCount` for its cluster.
+    private var stepsLeft: Int
+    /// Each change shifts the timing, so a race needs several seeds to show again.
+    private var isRace = false
+    private let report: (String) -> Void
 
-    init?(_ outcome: SimulationOutcome, _ options: SimulationOptions, attemptCountMax: Int) {
+    private static let setUpStepCount = 40
+    /// What one attempt may cost, with all its seeds.
+    private static let attemptStepCount = 500
+
+    init?(
+        _ outcome: SimulationOutcome, _ options: SimulationOptions, attemptCountMax: Int,
+        report: @escaping (String) -> Void
+    ) {
         guard let plan = outcome.examined?.plan, let rule = outcome.violation?.invariant else { return nil }
-        (self.options, self.outcome, self.plan, self.rule, attemptsLeft) = (
-            options, outcome, plan, rule, attemptCountMax
-        )
+        self.options = options
+        self.outcome = outcome
+        self.plan = plan
+        self.rule = rule
+        self.report = report
+        stepsLeft = attemptCountMax * Self.attemptStepCount
     }
 
-    mutating func shrink(report: (String) -> Void) {
+    mutating func shrink() {
         dropCasts()
+        dropSteps()
+        guard plan.steps.count > 8, !isRace else { return }
+        isRace = true
+        dropSteps()
+    }
+
+    private mutating func dropSteps() {
         var count = Int.max
-        while plan.steps.count < count, attemptsLeft > 0 {
+        while plan.steps.count < count, stepsLeft > 0 {
             count = plan.steps.count
             dropWords()
             dropPieces()
             simplify()
-            report("\(plan.steps.count) steps left")
         }
     }
 
-    /// A race may need another seed for its timing, once the plan is short.
+    /// - Parameter effort: multiplies the seeds, for a change that would save much.
     @discardableResult
-    private mutating func attempt(seedCount: UInt64 = 1, _ change: (inout Plan) -> Void) -> Bool {
+    private mutating func attempt(effort: Int = 1, _ change: (inout Plan) -> Void) -> Bool {
         var smaller = plan
         change(&smaller)
         guard smaller.description != plan.description else { return false }
-        for shift in 0..<max(seedCount, smaller.steps.count < 15 ? 2 : 1) where attemptsLeft > 0 {
-            attemptsLeft -= 1
+        let cost = smaller.steps.count + Self.setUpStepCount
+        let seedCount = isRace || effort > 1 ? max(1, effort * Self.attemptStepCount / cost) : 1
+        for shift in 0..<UInt64(seedCount) where stepsLeft > 0 {
+            stepsLeft -= cost
             var changed = options
             (changed.plan, changed.seed) = (smaller, options.seed &+ shift)
             let result = simulate(changed)
-            guard result.violation != nil, result.examined?.brokenRules.contains(rule) == true else { continue }
+            guard result.violation?.invariant == rule else { continue }
+            if smaller.steps.count < plan.steps.count { report("\(smaller.steps.count) steps left") }
             (plan, options, outcome) = (smaller, changed, result)
             return true
         }
         return false
     }
 
-    /// Most failures need one cast, or none.
+    /// Most failures need one cast, or none. Findings name it, as in "run 1 of a2".
     private mutating func dropCasts() {
         let words = outcome.violation?.detail.split { !$0.isLetter && !$0.isNumber } ?? []
-        let named = zip(words, words.dropFirst()).filter { $0.0 == "of" }.map { Cast(of: String($0.1)) }
-        for cast in plan.casts.filter(named.contains).reversed() where attempt(seedCount: 8, { $0 = $0.part(of: cast) })
-        { return }
-        for cast in plan.casts.reversed() {
-            attempt { $0.steps.removeAll { $0.action?.hasCast == true && $0.cast == cast } }
+        let named = zip(words, words.dropFirst()).first {
+            ["of", "namespace"].contains($0) && !["run", "event", "activity"].contains($1)
+        }
+        if let cast = named.map({ Cast(of: String($0.1)) }) {
+            if attempt(effort: 6, { $0.steps.removeAll { $0.action?.hasCast != true || $0.cast != cast } }) { return }
+            if attempt(effort: 12, { $0 = $0.part(of: cast) }) { return }
+        }
+        var size = plan.casts.count
+        while size > 0 {
+            let casts = plan.casts
+            for end in stride(from: casts.count, to: 0, by: -size) {
+                let some = casts[max(0, end - size)..<end]
+                attempt { $0.steps.removeAll { $0.action?.hasCast == true && some.contains($0.cast) } }
+            }
+            size /= 2
         }
     }
 
@@ -81,7 +114,8 @@ struct Shrinker {
         attempt { $0.shardCount = max(1, $0.shardCount - 1) }
         attempt { $0.hasArchive = false }
         for (place, step) in plan.steps.enumerated() where plan.steps.count < 15 {
-            for (argument, parameter) in (step.action?.parameters ?? []).enumerated() {
+            for (argument, parameter) in (step.action?.parameters ?? []).enumerated()
+            where argument + 1 < step.words.count {
                 switch parameter {
                 case .word(let words): attempt { $0.steps[place].words[argument + 1] = words[0] }
                 case .order: attempt { $0.steps[place].words[(argument + 1)...] = ["idle"] }

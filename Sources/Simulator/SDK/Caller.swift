@@ -72,13 +72,16 @@ final class Caller {
         }
     }
 
-    func attempt(_ path: String, _ request: [UInt8], timeout: Nanoseconds) async -> Result<[UInt8], GRPCStatus> {
+    func attempt(_ path: String, _ request: [UInt8], timeout: Nanoseconds, cancelledAfter lifetime: Nanoseconds? = nil)
+        async -> Result<[UInt8], GRPCStatus>
+    {
         guard let link = current ?? connect() else {
             return .failure(GRPCStatus(.unavailable, "no node has an address"))
         }
         link.openCallCount += 1
         let result: Result<[UInt8], GRPCStatus> = await completed { resume in
-            _ = link.channel.unary(path, request, metadata: Metadata(), timeout: timeout, completion: resume)
+            let call = link.channel.unary(path, request, metadata: Metadata(), timeout: timeout, completion: resume)
+            if let lifetime { _ = environment.clock.schedule(after: lifetime, call.cancel) }
         }
         link.openCallCount -= 1
         outside.didAnswer(path, from: link.address, result)

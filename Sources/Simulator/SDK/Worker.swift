@@ -39,6 +39,7 @@ final class Worker {
     private var random: SeededRandom
     private var cache: [String: WorkflowCode] = [:]
     private var failureCount = 0
+    private var cancelsPollsUntil: Nanoseconds = 0
     let settings: Settings
 
     private static let pollSeconds: UInt64 = 10
@@ -94,13 +95,20 @@ final class Worker {
     }
 
     /// Its polls and answers break off, and it connects again.
-    func disconnect(count: Int) {
-        machine.loop.run { [self] in
-            for _ in 0..<max(0, count) {
-                caller.close()
-                await caller.sleep(milliseconds: random.draw(30...80))
-            }
-        }
+    func disconnect() { machine.loop.deliver(caller.close) }
+
+    /// For this time it cancels each poll just after sending it, so that tasks are handed to polls that have died.
+    func cancelPolls(for time: Nanoseconds) {
+        cancelsPollsUntil = outside.now + time
+        disconnect()
+    }
+
+    /// Returns nil if the poll has failed.
+    private func send<Request: MethodRequest>(poll request: Request) async -> Request.Answer? {
+        let lifetime = outside.now < cancelsPollsUntil ? random.drawLogarithmic(10_000...2_000_000) : nil
+        let result = await caller.attempt(
+            Request.methodPath, request.encoded(), timeout: .seconds(Self.pollSeconds), cancelledAfter: lifetime)
+        return try? Request.Answer(decoding: result.get())
     }
 
     func end() { machine.loop.crash(endWork: { _ in }, lastRites: caller.close) }
@@ -110,14 +118,16 @@ final class Worker {
         _ request: Request, _ take: @escaping (Request.Answer, _ era: Int) async -> Void
     ) {
         let keepPolling: () async -> Void = { [self] in
+            var pause: UInt64 = 0
             while machine.loop.isAlive {
                 let era = outside.era
-                if let task = try? await caller.send(request, timeout: Self.pollSeconds).get() {
+                if let task = await send(poll: request) {
                     machine.loop.run { await take(task, era) }
-                    await caller.sleep(milliseconds: 1)
+                    pause = 1
                 } else {
-                    await caller.sleep(milliseconds: 500)
+                    pause = outside.now < cancelsPollsUntil ? 30 : min(2 * pause + 50, 1_000)
                 }
+                await caller.sleep(milliseconds: random.draw(pause / 2...pause))
             }
         }
         for _ in 0..<settings.pollCount { machine.loop.run(keepPolling) }
@@ -139,6 +149,7 @@ final class Worker {
         if era == outside.era { outside.hear(of: execution.runID, of: execution.workflowID) }
         let seen = Temporal.payloads(text: ([execution.runID] + code.signals).joined(separator: " "))
         guard task.query.isEmpty else {
+            if mishap != nil, await work() == nil { return }
             await caller.send(
                 Temporal.RespondQueryTaskCompletedRequest(
                     taskToken: task.taskToken, completedType: .answered, queryResult: seen, namespace: defaultNamespace)

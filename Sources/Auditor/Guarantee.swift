@@ -49,6 +49,7 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
     package static let orphansRest = Rule(.messages, "a child whose start is not recorded does no work")
     package static let sameAsOneGroup = Rule(.shards, "shards give the outcome of one group")
     package static let workContinues = Rule(.progress, "work continues while its groups are up")
+    package static let pollsGetTasks = Rule(.progress, "a shard that accepts a start hands out its task")
     package static let nodesServe = Rule(.progress, "a connected node serves")
     package static let waitsEnd = Rule(.progress, "a wait ends, or is reported as stuck")
     package static let awaitedChildrenLive = Rule(.progress, "an awaited child is open, or the wait is reported")

@@ -5,7 +5,7 @@ extension Action {
         .kill, .powerLoss, .allLosePower, .shutDown, .pause, .isolate, .split, .oneWay, .partial, .slowLink, .reset,
         .slowDisk, .diskFull, .diskError, .transferLeader, .clockJump, .depose,
     ]
-    private static let group = Parameter.word(["1", "2"])
+    private static let group = Parameter.word(["1", "1", "2"])
 
     static let ofFaults: [Action] = [
         cluster(
@@ -73,8 +73,8 @@ extension Action {
             if: { $0.nodeCount * $0.shardCount > 2 }
         ) { $0.lastingFaults.cutLink(bothWays: $1[0] == "bothWays", choice: $0.choice($1)) },
         cluster(
-            "stopGroup", .lastingFaults, rarely: .init(counts: 1...1, percents: 0...70),
-            [group, .word(["alone", "inOutage"])], if: { $0.shardCount > 1 }
+            "stopGroup", .lastingFaults, rarely: .init(counts: 1...1, percents: 40...90),
+            [group, .word(["alone", "inOutage", "inOutage"])], if: { $0.shardCount > 1 }
         ) {
             $0.lastingFaults.stop(GroupID(UInt64($1[0]) ?? 1), inOutage: $1[1] == "inOutage")
         },

@@ -9,14 +9,14 @@ import RaftoralTransport
 // The procedures of docs/operating/export.md, by the code of the command line.
 extension Action {
     static let ofTransfers: [Action] = [
-        client("export", .exports, weight: 3, [.id]) { clients, step in
+        client("export", .exports, weight: 4, [.id]) { clients, step in
             await clients.transfer(step) { tools in
                 try await tools.export(isMove: false)
                 clients.exports[tools.workflowID] = tools.path
             }
         },
         // The operator deletes a workflow's newest run, and brings the workflow back from its export.
-        client("revive", .exports, weight: 2, [.id]) { clients, step in
+        client("revive", .exports, weight: 3, [.id]) { clients, step in
             await clients.transfer(step) { tools in
                 guard let path = clients.exports[tools.workflowID], !clients.isImporting else { return }
                 clients.isImporting = true
@@ -72,7 +72,8 @@ extension Clients {
 /// `raftoral export` and `raftoral import` for the workflow of one step.
 final class TransferTools: TransferReporter {
     let workflowID: String
-    let path: String
+    /// The file of the last export.
+    private(set) var path = ""
     private unowned let clients: Clients
     private let step: Plan.Step?
     private var context: TransferContext { TransferContext(environment: clients.machine.environment, reporter: self) }
@@ -80,7 +81,7 @@ final class TransferTools: TransferReporter {
     /// - Parameter step: nil for all workflows.
     init(_ clients: Clients, _ step: Plan.Step?) {
         (self.clients, self.step) = (clients, step)
-        (workflowID, path) = (step.map(clients.workflowID) ?? "", "/\(step?.tag ?? "").jsonl")
+        workflowID = step.map(clients.workflowID) ?? ""
     }
 
     var target: ImportTarget {
@@ -97,6 +98,7 @@ final class TransferTools: TransferReporter {
     var runExport: RunExport { RunExport(from: target, query: query, context: context) }
 
     func export(isMove: Bool) async throws {
+        path = "/\(clients.outside.nextTag()).jsonl"
         try await runExport.write(isMove: isMove, isForced: false) {
             try ExportWriter(disk: context.environment.disk, path: path, isFolder: false)
         }

@@ -99,7 +99,13 @@ final class Examination {
         cluster.pass(.seconds(30)) { cluster.world.now > cluster.disturbedUntil }
         lastingFaults.renew()
         let areAllUp = lastingFaults.areAllGroupsUp
-        perform { await Probe(self.clients).checkWork(areAllGroupsUp: areAllUp) }
+        for step in plan.firstSteps(of: "useNamespace") {
+            // Each probe has another id, and so perhaps another shard.
+            for _ in 0..<3 where !hasFailed {
+                perform { await Probe(self.clients).checkTasks(in: step.cast.namespace) }
+            }
+        }
+        if !hasFailed { perform { await Probe(self.clients).checkWork(areAllGroupsUp: areAllUp) } }
     }
 
     private func heal() {
@@ -219,7 +225,7 @@ extension SimulationOptions {
         (groups.nodeCount, groups.firstShardCount, groups.ledgerPauseMilliseconds) = (
             plan.nodeCount, plan.shardCount, nil
         )
-        groups.spreadPerMille = 500
+        groups.spreadPerMille = 700
         options.groupProfile = groups
         return options
     }

@@ -66,6 +66,24 @@ struct Probe {
         auditor.report(.noNeedlessRecovery, advice)
     }
 
+    /// A shard that accepts a start is up, so a poll gets the task. The probe is the only worker of a further namespace.
+    func checkTasks(in namespace: String) async {
+        let (caller, id) = (clients.caller, "probe-\(clients.outside.nextTag())")
+        var start = Temporal.StartWorkflowExecutionRequest(
+            ordered: id, type: Self.workflowType, tag: id, orders: "idle")
+        (start.namespace, start.taskQueue) = (namespace, .init(name: id))
+        guard case .success = await caller.send(start, timeout: 1, patience: 0) else { return }
+        let poll = Temporal.PollWorkflowTaskQueueRequest(namespace: namespace, taskQueue: start.taskQueue)
+        let describe = Temporal.DescribeWorkflowExecutionRequest(namespace: namespace, execution: .init(workflowID: id))
+        while secondsLeft > 0 {
+            if (try? await caller.send(poll, timeout: 10).get())?.taskToken.isEmpty == false { return }
+            // A late deletion may have taken the namespace.
+            guard case .success = await caller.send(describe) else { return }
+            await caller.sleep(milliseconds: 1_000)
+        }
+        auditor.report(.pollsGetTasks, "no poll of namespace \(namespace) gets the task of \(id)")
+    }
+
     /// Writes a variable. Returns a time before that write, once a green status says that the archive has it.
     func timeOfArchivedWrite() async -> Int64? {
         guard let before = await status(),

@@ -35,8 +35,11 @@ struct StepSource {
     mutating func addNext(to plan: inout Plan, at time: UInt64) -> Bool {
         drawnCount += 1
         let isDue = cast != nil || random.chance(perMille: 2 * common.count)
-        guard let action = rare[drawnCount] ?? (isDue ? random.pick(common) : nil) else { return false }
-        let arguments = draw(action.parameters)
+        let cue = rare[drawnCount] == nil ? drawCue() : nil
+        let candidates = cue.map { cue in common.filter { $0.feature == cue.action?.feature } } ?? common
+        guard let action = rare[drawnCount] ?? (isDue ? random.pick(candidates) : nil) else { return false }
+        var arguments = draw(action.parameters)
+        if let cue, action.hasCast { arguments[0] = cue[0] }
         var all = [arguments]
         // A program does the same for all its workflows at once, so their commands share batches of the log.
         if action.rarity == nil, action.hasCast, random.chance(perMille: 50) {
@@ -48,6 +51,14 @@ struct StepSource {
             plan.steps.append(step)
         }
         return true
+    }
+
+    /// Operators follow a step up with another one of its feature, for the same workflow: a pause and its end, or two resets.
+    private mutating func drawCue() -> Plan.Step? {
+        guard random.chance(perMille: 250), let step = random.pick(steps.suffix(8)), let action = step.action else {
+            return nil
+        }
+        return action.hasCast && action.rarity == nil && action.feature != .workflows ? step : nil
     }
 
     private mutating func placeRare(_ actions: [Action]) {

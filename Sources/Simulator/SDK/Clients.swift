@@ -21,6 +21,7 @@ final class Clients {
     /// The features whose steps have succeeded, for each workflow id.
     private(set) var features: [String: Set<Feature>] = [:]
     private var callers: [Caller] = []
+    private var workflowIDs: [Int: String] = [:]
     private var repetitions: [Int: [() async -> Void]] = [:]
 
     init(_ outside: Outside, _ network: SimulatedNetwork) {
@@ -46,8 +47,11 @@ final class Clients {
 
     // MARK: - The arguments of a step
 
+    /// A step keeps its workflow when the schedule starts the next one.
     func workflowID(_ step: Plan.Step) -> String {
-        outside.scheduledIDs[step[0]] ?? step[0]
+        let id = workflowIDs[step.number] ?? outside.scheduledIDs[step[0]] ?? step[0]
+        workflowIDs[step.number] = id
+        return id
     }
 
     /// By `Parameter.id` and `Parameter.run`.

@@ -79,4 +79,35 @@ final class PlanTests: XCTestCase {
             """
         for seed in UInt64(1)...2 { XCTAssertNil(try run(plan, seed: seed).violation) }
     }
+
+    func testAnAcceptedUpdateIsNotRefusedWhenTheRunOfItsResetEnds() throws {
+        let plan = """
+            nodes 1 shards 1 archive false
+            1 0 start a plain refuse idle
+            2 600 update a newest linger
+            3 850 reset a newest last reapplying
+            4 853 terminate a current
+            """
+        for seed in UInt64(1)...7 { XCTAssertNil(try run(plan, seed: seed).violation) }
+    }
+
+    func testALaggingNodeFollowsAnUpdateToAResetThatIsNoLongerTheNewestRun() throws {
+        let plan = """
+            nodes 3 shards 1 archive false
+            1 0 start a plain refuse idle
+            2 600 freezeWorkers 300
+            3 610 update a newest idle
+            4 700 fault pauseFault any 1000
+            5 710 reset a newest last reapplying
+            8 1400 start a plain terminateExisting idle
+            """
+        for seed in UInt64(1)...25 { XCTAssertNil(try run(plan, seed: seed).violation) }
+    }
+
+    func testAKnownFaultExcusesOnlyItsOwnCast() throws {
+        let plan = try XCTUnwrap(Plan("nodes 1 shards 1 archive false\n1 0 revive a\n2 0 export a2"))
+        let auditor = Auditor()
+        for id in ["b", "a2"] { auditor.report(.decisionsFollowHistory, of: id, "") }
+        XCTAssertEqual(auditor.findings.map { $0.expectedFailures(in: plan).count }, [1, 0])
+    }
 }

@@ -337,7 +337,9 @@ extension UpdatePart {
             return .completed(end.outcome)
         }
         if run.isRunning { return update.acceptedEventID > 0 ? .accepted : .admitted }
-        guard update.acceptedEventID > 0 else {
+        // An update in the history may have been accepted before a reset, and the next reset admits it again.
+        let mayAct = update.admittedEventID > 0 && !run.isSwiftWorkflow && run.nextRunID == nil
+        guard update.acceptedEventID > 0 || mayAct else {
             reached("a caller finds that a run has ended without seeing its update")
             return .unseen
         }

@@ -129,12 +129,19 @@ struct UpdateCalls: NamespaceService {
                 runs.withEvents(of: run, from: eventID, byteCountMax: 0, for: call) { _ = answer(run, nil) }
                 return true
             }
-            if eventID == 0, let next = reset(of: run, having: updateID) {
+            guard eventID == 0, run.state.status == .terminated else { return answerByStage(run) }
+            findReset(ending: run, having: updateID, for: call) { next in
+                guard let next else {
+                    _ = answerByStage(run)
+                    return
+                }
                 reached("an update follows a reset to its run")
                 awaitUpdate(
                     updateID, of: next, until: wanted, by: end, mayStart: mayStart, call, response, again: again)
-                return true
             }
+            return true
+        }
+        func answerByStage(_ run: Execution) -> Bool {
             switch run.updates.stage(ofUpdate: updateID, engine.rules) {
             case .completed(let outcome): call.respond(response(run, .completed, outcome).encoded())
             case .accepted where wanted != .completed: call.respond(response(run, .accepted, []).encoded())
@@ -163,11 +170,18 @@ struct UpdateCalls: NamespaceService {
     }
 
     /// A reset takes the unfinished updates along, also those that name the run which it ends.
-    private func reset(of run: Execution, having updateID: String) -> Execution? {
-        guard run.state.status == .terminated, isContinued(run),
-            let next = engine.run(workflowID: run.request.workflowID, in: run.state.namespace)
-        else { return nil }
-        return next.updates.stage(ofUpdate: updateID, engine.rules) == .unknown ? nil : next
+    /// Its run begins in the entry that ends the other, and need not be the newest one when this node hears of that.
+    private func findReset(
+        ending run: Execution, having updateID: String, for call: any ServiceCall,
+        _ body: @escaping (Execution?) -> Void
+    ) {
+        runs.lookUp(.index(run.state.closedIndex), in: namespace, for: call) { next in
+            guard let next, next.id != run.id, next.state.firstRunID == run.state.firstRunID else { return body(nil) }
+            let isKnown =
+                next.updates.outcomeEventID(ofUpdate: updateID, engine.rules) > 0
+                || next.updates.stage(ofUpdate: updateID, engine.rules) != .unknown
+            body(isKnown ? next : nil)
+        }
     }
 
     // MARK: - A start with an update

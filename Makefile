@@ -20,8 +20,9 @@ DEBUG_INFO ?= none
 # of it. Package.swift names no allocator: a program that embeds a node chooses its own, and the sanitizers need theirs.
 RELEASE = --static-swift-stdlib -debug-info-format $(DEBUG_INFO) $(UNCHECKED) --jemalloc
 SWIFT_BUILD = scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$(CONFIGURATION)),$(RELEASE))
-# Whole seeds are code of all modules at once: what one module inlines from another counts.
-SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter release,$(CONFIGURATION)),-Xswiftc -cross-module-optimization)
+# Whole seeds are code of all modules at once: what one module inlines from another counts. DEBUG keeps the coverage marks.
+SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator -Xswiftc -DDEBUG \
+	$(if $(filter release,$(CONFIGURATION)),-Xswiftc -cross-module-optimization)
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 SWIFT_SOURCES = Sources Tests Examples Benchmarks/EchoServer Benchmarks/RaftBench Package.swift
 
@@ -86,12 +87,13 @@ check: deps ## import directions, dead files, words, public API, formatting, for
 release-check: deps ## tests that take hours, for releases; PARTS="dist versions" runs some
 	@scripts/release-check.sh $(PARTS)
 
-SIMULATE_ = --count $(COUNT) $(if $(SEED),--seed $(SEED)) $(if $(EQUAL),--equal-nodes) $(if $(SHARDS),--shards)
+SIMULATE_ = --count $(COUNT) $(if $(SEED),--seed $(SEED)) $(if $(EQUAL),--equal-nodes) $(if $(SHARDS),--shards) $(FLAGS)
 SIMULATE_speed = --speed $(if $(SECONDS),--seconds $(SECONDS))
+SIMULATE_calls = --seed 1 --count $(COUNT) --no-audited && $(SIMULATOR) --seed 1 --count $(COUNT) --audited
 SIMULATE_scale = --scale --no-shards && $(SIMULATOR) --scale
-simulate: deps ## simulate clusters with faults: COUNT seeds from SEED (default: random); or MEASURE=speed, MEASURE=scale
+simulate: deps ## simulate clusters with faults: COUNT seeds from SEED (default: random); or MEASURE=speed, calls or scale
 	@$(if $(PROGRAMS),,$(SIMULATOR_BUILD) --product raftoral-sim)
-	@$(SIMULATOR) $(or $(SIMULATE_$(MEASURE)),$(error MEASURE is speed or scale))
+	@$(SIMULATOR) $(or $(SIMULATE_$(MEASURE)),$(error MEASURE is speed, calls or scale))
 
 # Bash has its own variable SECONDS.
 stress: deps ## one long test of real nodes under faults or load: NAME=kills; without NAME, the list

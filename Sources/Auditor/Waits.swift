@@ -24,12 +24,30 @@ extension Auditor {
         let evidence = evidence(stored)
         let open = evidence.runs.filter(\.isOpen)
         let full = limits.filter { type, limit in open.count { $0.type == type && $0.hasHadTask } >= limit }
-        return waitsForWebhooks(evidence)
+        return waitsForWebhooks(evidence) + waitsForLastSignals(evidence)
             + open.flatMap { run in
                 if run.isOfSwift { return waits(ofSwift: run) }
                 return (full[run.type] != nil && !run.hasHadTask ? [] : ownWaits(of: run, evidence))
                     + waitsForClosePolicy(of: run, evidence)
             }
+    }
+
+    /// An ended run hears no answer. Its signal must arrive if the receiver has been open ever since.
+    private func waitsForLastSignals(_ evidence: Evidence) -> [Wait] {
+        let senders = evidence.runs.filter {
+            !$0.isOpen && $0.terminationReason == nil && !deletedRunIDs.contains($0.runID)
+                && !incompleteIDs.contains($0.workflowID)
+        }
+        return senders.flatMap { run in
+            run.steps.compactMap { step in
+                guard step.end == nil, !run.isCopied(step.begin), let signal = step.signal,
+                    let id = signal.workflowExecution?.workflowID,
+                    let receiver = evidence.runs(of: id).last, receiver.isOpen, receiver.beginTime < step.begin.time,
+                    !incompleteIDs.contains(id), evidence.traces(of: Effect(.signal, signal.signalName)).isEmpty
+                else { return nil }
+                return Wait(receiver, for: "signal \(signal.signalName) of \(run.name)")
+            }
+        }
     }
 
     /// A deletion ends the attempts of a callback.

@@ -8,28 +8,28 @@ final class ActionCoverageTests: XCTestCase {
     /// By a part of the method's path.
     private static let reasons: [(parts: String, reason: String)] = [
         ("ClusterService/ GroupService/", "The steps that change the cluster call these, or the other seeds do."),
-        ("Nexus", "The scenarios nexus, operation, registry and standaloneEnds check these."),
-        ("Deployment ImportVersionQueue", "The scenarios versions and drainage check these."),
         (
-            "RegisterNamespace UpdateNamespace DeprecateNamespace DeleteNamespace SetNamespaceLimits SearchAttributes",
-            "Plans have one namespace. The scenarios registry, retention, quotas and attributes check these."
+            "CreateWorkerDeployment DeleteWorkerDeployment DeploymentManager VersionMetadata",
+            "They change no routing. The workers of plans register their own versions, and keep polling them."
         ),
-        ("MarkRuns ImportSchedule", "Only a move calls these. The scenarios move and overlap check them."),
-        ("ResendCallbacks", "Plans have no callbacks. The scenario urls checks it."),
+        (
+            "MarkRuns ImportSchedule ImportVersionQueue",
+            "Only a move calls these. The scenarios move and overlap check the first two."
+        ),
         ("RecordWorkerHeartbeat", "It changes only a list in the leader's memory."),
-        ("RespondActivityTaskCanceledById", "Its action succeeds only just after a request to cancel, which is rare."),
     ]
 
     func testEveryWritingMethodHasAnActionThatSucceeds() {
         let parts = Self.reasons.flatMap { $0.parts.components(separatedBy: " ") }
         for part in parts { XCTAssertTrue(Outside.writingPaths.contains { $0.contains(part) }, part) }
         var missing = Outside.writingPaths.filter { path in !parts.contains(where: path.contains) }
-        let troubles: Set<Feature> = [.faults, .lastingFaults, .splits, .backups, .promotions]
+        let troubles: Set<Feature> = [.faults, .proposalFaults, .lastingFaults, .splits, .backups, .promotions]
         for seed in UInt64(1)...60 where !missing.isEmpty {
             var options = SimulationOptions(seed: seed)
             // Among all features, a call seldom finds an activity open.
             let features: Set<Feature> =
-                seed % 2 == 0 ? [.activities, .controls, .standalone] : Set(Feature.allCases).subtracting(troubles)
+                seed % 2 == 0
+                ? [.activities, .controls, .standalone, .cancellations] : Set(Feature.allCases).subtracting(troubles)
             options.drawPlan(features: features, groups: false)
             options.plan?.nodeCount = 1
             let outcome = simulate(options)

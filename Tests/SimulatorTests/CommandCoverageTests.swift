@@ -44,12 +44,15 @@ final class CommandCoverageTests: XCTestCase {
         _ = run(failover, "failover")
         var groups = SimulationOptions(seed: 1)
         groups.play(.move)
-        groups.playOnly([.nexus, .registry])
+        groups.playOnly([.nexus])
         _ = run(groups, "groups")
         var shards = SimulationOptions(seed: 1)
         shards.play(ShardStory.halving)
         shards.playOnly([.drainage])
         _ = run(shards, "shards")
+        var registry = SimulationOptions(seed: 1)
+        registry.drawPlan(features: [.namespaces, .nexus], groups: true)
+        _ = run(registry, "registry")
         // The other commands need the clients and the workers, a lost leader, or a choice that seed 1 has not made.
         for seed: UInt64 in 1...40 where !missing.isEmpty {
             var options = SimulationOptions(seed: seed)
@@ -57,7 +60,10 @@ final class CommandCoverageTests: XCTestCase {
             options.weights = [.kill: 1, .transferLeader: 2, .reset: 3, .isolate: 1]
             options.hasTightLimits = true
             options.workerThinkMilliseconds = 300
-            if seed % 4 == 0 { options.playOnly([.batch, .updates, .signals, .reset]) }
+            if seed % 4 == 0 { options.playOnly([.batch, .updates, .signals]) }
+            if seed % 4 == 2 {
+                options.drawPlan(features: [.resets, .continuations, .nexus, .attributes, .queries], groups: false)
+            }
             _ = run(options, "seed \(seed)")
         }
 

@@ -69,11 +69,11 @@ extension Action {
             }
         },
         cluster(
-            "cutLink", .lastingFaults, rarely: .once, [.word(["bothWays", "oneWay"])],
+            "cutLink", .lastingFaults, weight: 3, rarely: .once, [.word(["bothWays", "oneWay"])],
             if: { $0.nodeCount * $0.shardCount > 2 }
         ) { $0.lastingFaults.cutLink(bothWays: $1[0] == "bothWays", choice: $0.choice($1)) },
         cluster(
-            "stopGroup", .lastingFaults, rarely: .init(counts: 1...1, percents: 40...90),
+            "stopGroup", .lastingFaults, weight: 3, rarely: .init(counts: 1...1, percents: 40...90),
             [group, .word(["alone", "inOutage", "inOutage"])], if: { $0.shardCount > 1 }
         ) {
             $0.lastingFaults.stop(GroupID(UInt64($1[0]) ?? 1), inOutage: $1[1] == "inOutage")
@@ -88,7 +88,7 @@ extension Action {
             let time = Nanoseconds.milliseconds(UInt64(step[0]) ?? 1)
             exam.cluster.archive?.bucket.latency = time / 2...time
         },
-        cluster("loseObject", .lastingFaults, rarely: .once, if: { $0.hasArchive }) {
+        cluster("loseObject", .lastingFaults, weight: 6, rarely: .once, if: { $0.hasArchive }) {
             $0.lastingFaults.loseObject(choice: $0.choice($1))
         },
     ]

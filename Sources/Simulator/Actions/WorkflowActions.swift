@@ -74,11 +74,12 @@ extension Action {
                     workflowID: run.workflowID, name: "order",
                     input: .init(data: Array("- \(step.rest(from: 2))".utf8)),
                     requestID: step.tag)
-                await clients.write(request, step, noting: calls)
+                if await clients.write(request, step, noting: calls)?.failure.isEmpty == false {
+                    calls[0].mustAct = false
+                }
                 return
             }
-            // An SDK sends an update again until it is accepted.
-            await clients.write(updateRequest(run, step), step, noting: calls) { $0.stage != .admitted }
+            await clients.write(updateRequest(run, step), step, noting: calls) { isFinal($0, calls[0]) }
         },
         client("updateWithStart", .updates, weight: 6, [.startedID, option, .order]) { clients, step in
             var start = clients.startRequest(step, orders: "idle")
@@ -87,9 +88,10 @@ extension Action {
             let request = Temporal.ExecuteMultiOperationRequest(
                 namespace: defaultNamespace,
                 operations: [.init(operation: .startWorkflow(start)), .init(operation: .updateWorkflow(update))])
-            await clients.write(request, step, noting: [clients.call(.update, step)]) { answer in
+            let call = clients.call(.update, step)
+            await clients.write(request, step, noting: [call]) { answer in
                 guard case .updateWorkflow(let update)? = answer.responses.last?.response else { return true }
-                return update.stage != .admitted
+                return isFinal(update, call)
             }
         },
         client("query", .queries, weight: 6, [.id]) { clients, step in
@@ -145,6 +147,12 @@ extension Action {
             await clients.repeatWrites(ofStep: Int(step[0]) ?? 0)
         },
     ]
+
+    /// An SDK sends an update again until it is accepted. One that has failed with its run may not have acted.
+    private static func isFinal(_ answer: Temporal.UpdateWorkflowExecutionResponse, _ call: Call) -> Bool {
+        if case .failure? = (try? Temporal.Outcome(decoding: answer.outcome))?.value { call.mustAct = false }
+        return answer.stage != .admitted
+    }
 
     private static func updateRequest(_ run: Temporal.WorkflowExecution, _ step: Plan.Step)
         -> Temporal.UpdateWorkflowExecutionRequest

@@ -35,5 +35,10 @@ struct ArchiveProfile {
         func drawShare() -> Int { random.chance(perMille: 300) ? 0 : random.draw(1...80) }
         mishaps = .init(failedPerMille: drawShare(), unansweredPerMille: drawShare(), delayedPerMille: drawShare())
         outageCount = random.draw(retainsLog ? 0...6 : 1...3)
+        guard configuration.keepMilliseconds != nil, random.chance(perMille: 400) else { return }
+        // The floor then passes a leader that pauses for a few seconds, or that searches for the end.
+        configuration.pace.imageMilliseconds = 2_000
+        configuration.pace.pruneMilliseconds = 500
+        configuration.keepMilliseconds = 1_000
     }
 }

@@ -42,7 +42,7 @@ struct ExpectedFailure: Sendable {
                 nodes 1 shards 1 archive false
                 1 0 start a retries refuse idle
                 2 500 split halving toTheEnd
-                3 500 freezeWorkers 1500
+                3 500 freezeWorkers 300
                 4 505 update a current fail
                 """
         ) { $0.interruptsCalls },
@@ -65,6 +65,17 @@ struct ExpectedFailure: Sendable {
                 """
         ) { $0.hasGroups && $0.has("deleteRun", "revive") && $0.has("reset", "repairRun", "repair") },
         .init(
+            name: "a revived parent waits for a child that is gone", issue: 72, rules: [.awaitedChildrenLive],
+            plan: """
+                nodes 1 shards 1 archive false
+                1 0 backUp
+                2 2000 start a plain refuse child d terminating idle
+                3 2600 export a
+                4 4000 restore plain
+                5 4100 revive a
+                """
+        ) { $0.has("revive") && $0.has("restore", "afterOutage", "deleteRun") },
+        .init(
             name: "a new run's messages overtake those of the last one", issue: 72, rules: [.chainsKeepOrder],
             plan: """
                 nodes 1 shards 2 archive false
@@ -82,9 +93,9 @@ struct ExpectedFailure: Sendable {
             plan: """
                 nodes 1 shards 1 archive false
                 1 0 start a plain refuse idle
-                2 500 moveAndUndo a 500 once
+                2 500 moveAndUndo a 2000 once
                 3 800 start b plain refuse tell a idle,continue
-                4 1300 signal b current tell a idle
+                4 2700 signal b current tell a idle
                 """
         ) { $0.has("moveAndUndo") },
         .init(
@@ -93,6 +104,10 @@ struct ExpectedFailure: Sendable {
             plan: """
                 nodes 1 shards 1 archive false
                 1 0 start a plain refuse continue
+                2 10 signal a current idle
+                3 10 mishap drop
+                4 1000 start b plain refuse tell a idle,continue
+                5 2900 signal b current tell a idle
                 """
         ) { $0.has("tell") },
         .init(
@@ -107,6 +122,19 @@ struct ExpectedFailure: Sendable {
                 6 3000 signal a current idle
                 """
         ) { $0.has("revive") },
+        .init(
+            name: "a worker keeps its cache of a scheduled run that begins again", issue: 73,
+            rules: [.decisionsFollowHistory],
+            plan: """
+                nodes 1 shards 2 archive false
+                1 0 distance 300
+                2 1500 backUp
+                3 2300 createSchedule a skip idle
+                4 6000 freezeWorkers 9000
+                5 6000 restore plain
+                6 8000 signal s current idle
+                """
+        ) { $0.hasGroups && $0.has("createSchedule") && $0.has("restore") },
         .init(
             name: "a lost object makes the archive useless", issue: 73, rules: [.archiveRestores],
             plan: """

@@ -8,8 +8,7 @@ extension InjectedBug {
     static let ofPlans: [InjectedBug] = [
         // Reviews of release 0.4.0 found these, after 1,200 seeds of scripts had passed.
         planBug(
-            "a second reset ends a child in another shard", Rule.endsHaveCauses, [.children, .resets], hasGroups: true,
-            from: 75
+            "a second reset ends a child in another shard", Rule.endsHaveCauses, [.children, .resets], hasGroups: true
         ) {
             $0.nodeBugs = .endsAdoptedChildren
         },
@@ -26,6 +25,35 @@ extension InjectedBug {
                 return .pauseActivity(pause)
             }
         },
+        planBug(
+            "an update with a start acts again after a split", Rule.updatesOutlastSplits,
+            [.updates, .continuations, .splits]
+        ) {
+            $0.nodeBugs = .forgetsInterruptedUpdates
+        },
+        planBug(
+            "a late undo releases the runs of the next move", Rule.pausesHold, [.moves, .repetitions, .proposalFaults]
+        ) {
+            $0.distortion = {
+                guard case .releaseRun(var release) = $0 else { return $0 }
+                release.heldMilliseconds = 0
+                return .releaseRun(release)
+            }
+        },
+        planBug(
+            "a late deprecation hits the next namespace of its name", Rule.refusalsHaveCauses,
+            [.namespaces, .proposalFaults]
+        ) {
+            $0.distortion = {
+                guard case .updateNamespace(var update) = $0 else { return $0 }
+                update.id = ""
+                return .updateNamespace(update)
+            }
+        },
+        planBug("a failed admission leaves a slot unused", Rule.waitsEnd, [.limits, .proposalFaults, .terminations]) {
+            $0.nodeBugs = .forgetsFailedAdmissions
+        },
+        // Most of these had scripts of their own.
         planBug("children outlive their parent", Rule.commandsAreRecorded, [.children]) {
             $0.distortion = distortingCommands {
                 guard case .startChildWorkflowExecutionCommandAttributes(var child) = $0 else { return $0 }
@@ -47,7 +75,7 @@ extension InjectedBug {
                 return .start(start)
             }
         },
-        planBug("workers get the activities of a paused run", Rule.pausesHold, [.pauses, .activities], from: 11) {
+        planBug("workers get the activities of a paused run", Rule.pausesHold, [.pauses, .activities]) {
             $0.nodeBugs = .ignoresPauses
         },
         planBug("a worker keeps its cache after a restore", Rule.decisionsFollowHistory, [.backups]) {
@@ -108,34 +136,6 @@ extension InjectedBug {
 
     /// The reviews found these too, and no seed is known to catch them. `--injected-bugs --only` hunts them by their names.
     package static let uncaught: [InjectedBug] = [
-        planBug(
-            "an update with a start acts again after a split", Rule.updatesOutlastSplits,
-            [.updates, .continuations, .splits]
-        ) {
-            $0.nodeBugs = .forgetsInterruptedUpdates
-        },
-        planBug(
-            "a late undo releases the runs of the next move", Rule.pausesHold, [.moves, .repetitions, .proposalFaults]
-        ) {
-            $0.distortion = {
-                guard case .releaseRun(var release) = $0 else { return $0 }
-                release.heldMilliseconds = 0
-                return .releaseRun(release)
-            }
-        },
-        planBug(
-            "a late deprecation hits the next namespace of its name", Rule.refusalsHaveCauses,
-            [.namespaces, .proposalFaults]
-        ) {
-            $0.distortion = {
-                guard case .updateNamespace(var update) = $0 else { return $0 }
-                update.id = ""
-                return .updateNamespace(update)
-            }
-        },
-        planBug("a failed admission leaves a slot unused", Rule.waitsEnd, [.limits, .proposalFaults, .terminations]) {
-            $0.nodeBugs = .forgetsFailedAdmissions
-        },
         planBug(
             "an undelivered task stays behind when its namespace moves", Rule.waitsEnd,
             [.splits, .workerFaults, .activities]

@@ -108,19 +108,30 @@ struct Probe {
         auditor.report(.statusShowsStalls, "\(problem), and the status is '\(overview.cluster.verdict)'")
     }
 
-    /// After all faults, each node answers a read that needs a leader.
+    private func isServed(by caller: Caller) async -> Bool {
+        while secondsLeft > 0 {
+            let groups = try? await caller.send(ClusterStatusRequest()).get().groups
+            if groups?.allSatisfy({ $0.leaderNodeID != .none }) == true {
+                return await describe("probe", by: caller, patience: secondsLeft) != nil
+            }
+            await caller.sleep(milliseconds: 1_000)
+        }
+        return false
+    }
+
+    /// After all faults, each node knows its leaders, and answers a read that needs one.
     func checkNodes(at addresses: [HostPort]) async {
         for address in addresses {
             let caller = Caller(clients.outside, clients.machine.environment, seed: 1)
             caller.target = address
-            let isServed = await describe("probe", by: caller, patience: Probe(clients).secondsLeft) != nil
+            let isServed = await Probe(clients).isServed(by: caller)
             caller.close()
             guard !isServed else { continue }
             let cluster = await status()?.cluster
-            auditor.report(.nodesServe, "\(address) answers no read")
+            auditor.report(.nodesServe, "\(address) does not serve")
             guard let cluster, cluster.health == .well else { return }
             return auditor.report(
-                .statusShowsStalls, "\(address) answers no read, and the status is '\(cluster.verdict)'")
+                .statusShowsStalls, "\(address) does not serve, and the status is '\(cluster.verdict)'")
         }
     }
 }

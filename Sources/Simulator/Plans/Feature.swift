@@ -47,6 +47,17 @@ package enum Feature: String, CaseIterable, Sendable {
     static let ofWords = Dictionary(
         uniqueKeysWithValues: allCases.flatMap { feature in feature.words.map { ($0, feature) } })
 
+    /// The features that begin or end the runs which this one refers to. They often come with it.
+    var companions: [Feature] {
+        switch self {
+        case .children, .nexus, .schedules: [.resets, .continuations, .terminations]
+        case .resets: [.deletions, .continuations]
+        case .updates, .messages: [.continuations]
+        case .limits: [.terminations]
+        default: []
+        }
+    }
+
     /// The features without which this one would have nothing to act on.
     var needs: [Feature] {
         switch self {

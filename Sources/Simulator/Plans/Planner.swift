@@ -52,8 +52,12 @@ struct Planner {
     }
 
     private mutating func drawCast() -> StepSource {
-        var features = drawFeatures(ofCluster: false, shares: [150, 250, 400])
+        var features = drawFeatures(ofCluster: false, shares: [120, 200, 350])
         if chosen == nil, plan.hasGroups, random.chance(perMille: 400) { features.formUnion([.children, .messages]) }
+        for feature in Feature.allCases
+        where chosen == nil && features.contains(feature) && random.chance(perMille: 350) {
+            features.formUnion(feature.companions)
+        }
         castCount += 1
         return StepSource(
             features, for: Cast(number: castCount), count: Int(random.drawLogarithmic(Self.castStepCounts)), in: plan,

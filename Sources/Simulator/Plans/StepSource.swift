@@ -63,7 +63,8 @@ struct StepSource {
 
     private mutating func placeRare(_ actions: [Action]) {
         // With two lasting faults, nobody could say which one has stopped the work.
-        let lasting = random.pick(actions.filter { $0.feature == .lastingFaults })?.name
+        let lasting = random.pick(
+            actions.filter { $0.feature == .lastingFaults }.flatMap { [String](repeating: $0.name, count: $0.weight) })
         for action in actions.reversed() where action.feature != .lastingFaults || action.name == lasting {
             guard let rarity = action.rarity else { continue }
             for _ in 0..<random.draw(rarity.counts) {

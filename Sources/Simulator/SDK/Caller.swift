@@ -60,7 +60,7 @@ final class Caller {
                 for call in calls { call.wasAcknowledged(at: outside.now) }
                 return result
             case .success:
-                if outside.now < sentAt + .seconds(timeout) / 2 { for call in calls { call.wasSentBack() } }
+                if outside.now < sentAt + .seconds(2) { for call in calls { call.wasSentBack() } }
                 pause = 1
             case .failure(let status):
                 if status.isRefusal { for call in calls { call.wasRefused() } }

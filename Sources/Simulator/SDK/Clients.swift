@@ -76,7 +76,11 @@ final class Clients {
             let (path, begin) = (Request.methodPath + step.cast.suffix, outside.now)
             tallies[path] = (tallies[path].map { $0.sent + 1 } ?? 1, tallies[path].map { $0.open + 1 } ?? 1)
             var attemptCount = 0
-            let result = await caller(of: step).send(request, noting: calls, isFinal: isFinal) { attemptCount += 1 }
+            // Some clients wait for longer than the nodes do.
+            let timeout: UInt64 = step.number % 4 == 0 ? 15 : 4
+            let result = await caller(of: step).send(request, noting: calls, timeout: timeout, isFinal: isFinal) {
+                attemptCount += 1
+            }
             if attemptCount == 1, result.isCertain { tallies[path]?.open -= 1 }
             outside.log.record(
                 "\(step.tag) \(step.words[0]): \(result.summary) after \((outside.now - begin) / 1_000_000) ms")

@@ -48,7 +48,7 @@ let imports: KeyValuePairs = [
         "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient ProtoJSON Engine Reactor Transfer Arguments FoundationEssentials Glibc",
     "CommandLine":
         "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Node Reactor ObjectStores Raftoral Transfer ClientCommands Arguments FoundationEssentials Glibc Synchronization",
-    "Auditor": "Protobuf TemporalMessages",
+    "Auditor": "Protobuf TemporalMessages OperatorMessages",
     "Simulator":
         "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Router Workflows Node Web Transfer Auditor Foundation Glibc",
     "SimulatorName": "Simulator",

@@ -123,6 +123,7 @@ package final class Auditor {
         checkPauses(evidence)
         checkResults(evidence)
         checkOperations(evidence)
+        checkPolicies(evidence)
         checkPins(evidence)
         for prefix in exclusiveSchedules { checkSchedule(prefix, evidence) }
     }

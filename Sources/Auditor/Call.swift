@@ -43,6 +43,8 @@ package final class Call {
     package var mustAct = true
     /// Somebody has sent it again on purpose, after its outcome was known.
     package var isRepeated = false
+    /// For a result: the attempt that has sent it.
+    package var attempt: Attempt?
     /// For a reset: whether it reapplies signals.
     package var keepsSignals = false
     /// For a reset: whether it is a repair without consent to repeat steps.

@@ -26,6 +26,7 @@ extension Auditor {
                             + "\(earlier.run.name), and event \(later.event.eventID) of run \(later.run.runID)")
                 }
             }
+            if let attempt = call.attempt { for trace in traces { checkResult(trace, of: attempt) } }
             if call.keepsSignals { for trace in traces { checkSignals(keptBy: trace.run, evidence) } }
         }
         checkReadings(evidence)

@@ -128,7 +128,7 @@ extension Evidence {
                 run.steps.first {
                     $0.child?.workflowID == child.workflowID && $0.end == nil
                         && ($0.childRunID.map { $0 == child.start.firstExecutionRunID }
-                            ?? ($0.begin.eventID == child.start.parentInitiatedEventID))
+                            ?? ($0.child?.input == (self[child.start.firstExecutionRunID] ?? child).start.input))
                 }
             }
             guard !run.isOpen, let step = stepOfChild(in: run), let order = step.child else { return nil }

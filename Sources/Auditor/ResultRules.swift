@@ -13,7 +13,7 @@ package struct OperationName {
     }
 }
 
-// What one run hears of another: its children, its handlers, and the run before it.
+// What one run hears of others: its activities, its children, its handlers, and the run before it.
 extension Auditor {
     func checkResults(_ evidence: Evidence) {
         for run in evidence.runs where !revivedIDs.contains(run.workflowID) {
@@ -28,6 +28,18 @@ extension Auditor {
             }
             checkSuccessor(of: run, evidence)
         }
+    }
+
+    func checkResult(_ trace: Evidence.Trace, of attempt: Attempt) {
+        guard let step = trace.run.steps.first(where: { $0.end?.eventID == trace.event.eventID }) else { return }
+        let countsAnew = trace.run.origin != nil || restartedIDs.union(revivedIDs).contains(attempt.workflowID)
+        guard step.activity?.activityID != attempt.activityID || step.attempt != attempt.number && !countsAnew else {
+            return
+        }
+        report(
+            .resultsAreTrue,
+            "event \(trace.event.eventID) of \(trace.run.name) has the result of attempt \(attempt.number), \(attempt.activityID)"
+        )
     }
 
     private func checkSuccessor(of run: Run, _ evidence: Evidence) {

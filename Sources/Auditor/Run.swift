@@ -18,6 +18,10 @@ package struct Run {
         var childRunID: String?
         /// The first run of the workflow that an operation's handler has started.
         var handlerRunID: String?
+        /// The number of an activity's last attempt.
+        var attempt: Int32?
+        /// The workflow has asked to cancel the activity.
+        var isWithdrawn = false
 
         var operation: OperationName? {
             guard case .nexusOperationScheduledEventAttributes(let operation) = begin.attributes else { return nil }
@@ -50,12 +54,14 @@ package struct Run {
     package let events: [Temporal.HistoryEvent]
     private(set) var start = Temporal.WorkflowExecutionStartedEventAttributes()
     private(set) var origin: Origin?
+    let effects: Set<Effect>
     private(set) var steps: [Step] = []
     /// The event that has begun such a step.
     private(set) var stepEndedTwice: Int64?
 
     package init(workflowID: String, runID: String, events: [Temporal.HistoryEvent]) {
         (self.workflowID, self.runID, self.events) = (workflowID, runID, events)
+        effects = Set(events.compactMap(Effect.init))
         var places: [Int64: Int] = [:]
         for event in events {
             if event.beginsStep {
@@ -72,6 +78,10 @@ package struct Run {
                 if let place = places[child.initiatedEventID] {
                     steps[place].childRunID = child.workflowExecution?.runID
                 }
+            case .activityTaskStartedEventAttributes(let start):
+                if let place = places[start.scheduledEventID] { steps[place].attempt = start.attempt }
+            case .activityTaskCancelRequestedEventAttributes(let request):
+                if let place = places[request.scheduledEventID] { steps[place].isWithdrawn = true }
             case .nexusOperationStartedEventAttributes(let start):
                 if let place = places[start.scheduledEventID] { steps[place].handlerRunID = start.operationToken }
             case .workflowTaskFailedEventAttributes(let failed) where failed.newRunID == runID:
@@ -141,7 +151,9 @@ package struct Run {
         }
     }
 
-    var hasHadTask: Bool { events.contains { $0.eventType == .workflowTaskStarted && !isCopied($0) } }
+    var firstTaskTime: Int64? { events.first { $0.eventType == .workflowTaskStarted && !isCopied($0) }?.time }
+    var hasHadTask: Bool { firstTaskTime != nil }
+    var isAskedToCancel: Bool { events.contains { $0.eventType == .workflowExecutionCancelRequested } }
 
     package var isPaused: Bool {
         events.last { $0.eventType == .workflowExecutionPaused || $0.eventType == .workflowExecutionUnpaused }

@@ -87,8 +87,7 @@ extension Auditor {
     private func waits(ofSwift run: Run) -> [Wait] {
         guard run.type != Self.stallingType else { return [] }
         let timers = run.steps.filter { $0.end == nil }.map { Wait(run, for: "the end of event \($0.begin.eventID)") }
-        let isCancelled = run.events.contains { $0.eventType == .workflowExecutionCancelRequested }
-        return timers + (isCancelled ? [Wait(run, for: "its cancellation")] : [])
+        return timers + (run.isAskedToCancel ? [Wait(run, for: "its cancellation")] : [])
     }
 
     /// An operator's reset of either side may outlast the policy.
@@ -96,8 +95,13 @@ extension Auditor {
         let ids = [child.workflowID, child.start.parentWorkflowExecution?.workflowID ?? ""]
         guard ids.allSatisfy({ !incompleteIDs.contains($0) && evidence.runs(of: $0).allSatisfy { $0.origin == nil } })
         else { return [] }
-        return evidence.closedParents(of: child).filter { $0.policy == .terminate }.map {
-            Wait(child, for: "its termination by \($0.run.name)")
+        let isAsked = evidence.runs(of: child.workflowID).contains {
+            $0.start.firstExecutionRunID == child.start.firstExecutionRunID && $0.isAskedToCancel
+        }
+        return evidence.closedParents(of: child).filter {
+            $0.policy == .terminate || $0.policy == .requestCancel && !isAsked
+        }.map {
+            Wait(child, for: "the close policy of \($0.run.name)")
         }
     }
 }

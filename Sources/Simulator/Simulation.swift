@@ -452,7 +452,7 @@ final class Simulation {
                 checker.fail("a node starts after a crash", "\(member.host): \(error)")
             default: break
             }
-        case .foreignCluster where network.detour != nil: break
+        case .foreignCluster where options.plan?.has("takeAddress") == true: break
         case .cannotRestore, .foreignCluster, .nodeIDExists, .invalidLimits, .invalidAddress:
             checker.fail("a node starts after a crash", "\(member.host): \(error.summary)")
         case .protocolTooOld, .noPeersFound, .joinRefused, .cannotRepair, .cannotRecover, .cannotUseBackup, .cannotBind,

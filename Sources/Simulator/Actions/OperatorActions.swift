@@ -95,7 +95,10 @@ extension Action {
 
     @Sendable private static func setLimit(_ clients: Clients, _ step: Plan.Step) async {
         let limit = RunningLimit(type: step.cast.workflowType, count: UInt32(step[1]) ?? 1)
-        await clients.write(SetLimitRequest(limit: limit, removes: step[1] == "none"), step)
+        guard await clients.write(SetLimitRequest(limit: limit, removes: step[1] == "none"), step) != nil else {
+            return
+        }
+        clients.limitTimes[step.number] = await clients.read(GetOverviewRequest(), step)?.nowMilliseconds
     }
 
     @Sendable private static func reset(_ clients: Clients, _ step: Plan.Step) async {

@@ -79,7 +79,7 @@ extension Action {
                 }
                 return
             }
-            await clients.write(updateRequest(run, step), step, noting: calls) { isFinal($0, calls[0]) }
+            await clients.write(updateRequest(run, step), step, noting: calls) { clients.isFinal($0, step, calls[0]) }
         },
         client("updateWithStart", .updates, weight: 6, [.startedID, option, .order]) { clients, step in
             var start = clients.startRequest(step, orders: "idle")
@@ -91,7 +91,7 @@ extension Action {
             let call = clients.call(.update, step)
             await clients.write(request, step, noting: [call]) { answer in
                 guard case .updateWorkflow(let update)? = answer.responses.last?.response else { return true }
-                return isFinal(update, call)
+                return clients.isFinal(update, step, call)
             }
         },
         client("query", .queries, weight: 6, [.id]) { clients, step in
@@ -148,12 +148,6 @@ extension Action {
         },
     ]
 
-    /// An SDK sends an update again until it is accepted. One that has failed with its run may not have acted.
-    private static func isFinal(_ answer: Temporal.UpdateWorkflowExecutionResponse, _ call: Call) -> Bool {
-        if case .failure? = (try? Temporal.Outcome(decoding: answer.outcome))?.value { call.mustAct = false }
-        return answer.stage != .admitted
-    }
-
     private static func updateRequest(_ run: Temporal.WorkflowExecution, _ step: Plan.Step)
         -> Temporal.UpdateWorkflowExecutionRequest
     {
@@ -182,6 +176,20 @@ extension Temporal.StartWorkflowExecutionRequest {
 }
 
 extension Clients {
+    /// An SDK sends an update again until it is accepted. One that has failed with its run may not have acted.
+    fileprivate func isFinal(_ answer: Temporal.UpdateWorkflowExecutionResponse, _ step: Plan.Step, _ call: Call)
+        -> Bool
+    {
+        switch (try? Temporal.Outcome(decoding: answer.outcome))?.value {
+        case .failure: call.mustAct = false
+        case .success(let result) where Temporal.text(of: result) != step.tag:
+            auditor.report(
+                .resultsAreTrue, "update \(step.tag) of \(step[0]) has the result '\(Temporal.text(of: result))'")
+        default: break
+        }
+        return answer.stage != .admitted
+    }
+
     fileprivate func startRequest(_ step: Plan.Step, orders: String) -> Temporal.StartWorkflowExecutionRequest {
         .init(ordered: workflowID(step), tag: step.tag, orders: orders, option: step[1])
     }

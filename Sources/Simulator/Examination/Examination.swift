@@ -125,9 +125,30 @@ final class Examination {
         perform {
             guard let runs = await Settlement(self.clients, self.plan).settle() else { return }
             self.outside.auditor.audit(runs)
+            self.checkLimits(runs)
+            await self.checkJobs(runs)
             self.runs = runs
             self.cluster.statistics.executionsStarted = runs.count
             self.cluster.statistics.executionsEnded = runs.count { !$0.isOpen }
+        }
+    }
+
+    /// `LimitChecker` has the limits of several groups, whose times cannot be compared so closely.
+    private func checkLimits(_ runs: [Run]) {
+        guard !plan.hasGroups, outside.era == 0 else { return }
+        for step in plan.firstSteps(of: "limit") where !plan.part(of: step.cast).has("changeLimit") {
+            guard let time = clients.limitTimes[step.number], let limit = Int(step[1]) else { continue }
+            outside.auditor.checkLimit(limit, of: step.cast.workflowType, since: time, in: runs)
+        }
+    }
+
+    private func checkJobs(_ runs: [Run]) async {
+        guard !plan.has("wrongClock") else { return }
+        for step in plan.steps where step.words[0] == "batch" {
+            let request = Temporal.DescribeBatchOperationRequest(namespace: defaultNamespace, jobID: step.tag)
+            guard let job = await clients.read(request, step) else { continue }
+            outside.auditor.checkJob(
+                job, of: step.cast.workflowType, in: runs, skewMilliseconds: plan.hasGroups ? 2_000 : 0)
         }
     }
 

@@ -56,7 +56,7 @@ final class Settlement {
         while now < end {
             await endSources()
             let begin = now
-            if let runs = await readAll(), let limits = await readLimits() {
+            if await haveJobsEnded(), let runs = await readAll(), let limits = await readLimits() {
                 let waits = clients.auditor.waits(in: runs, limits: limits)
                 since = Dictionary(waits.map { ($0, since[$0] ?? now) }) { first, _ in first }
                 let lengths = Dictionary(runs.map { ($0.runID, $0.events.count) }) { first, _ in first }
@@ -74,7 +74,7 @@ final class Settlement {
             await caller.sleep(milliseconds: pause)
             pause = min(pause * 3 / 2, 20_000)
         }
-        clients.auditor.report(.workContinues, "the runs cannot be read, or do not come to rest")
+        clients.auditor.report(.workContinues, "the runs cannot be read, or they or a batch job do not come to rest")
         return nil
     }
 
@@ -97,6 +97,14 @@ final class Settlement {
             guard has("pauseActivities"), waits.contains(where: { $0.runID == run.runID }) else { continue }
             await caller.send(Temporal.UnpauseActivityRequest(unpausingAllOf: .init(workflowID: run.workflowID)))
         }
+    }
+
+    private func haveJobsEnded() async -> Bool {
+        guard has("batch") else { return true }
+        let jobs = try? await caller.send(
+            Temporal.ListBatchOperationsRequest(namespace: defaultNamespace, pageSize: 1_000)
+        ).get()
+        return jobs?.operationInfo.allSatisfy { $0.state != .running } == true
     }
 
     private func resendWebhooks() async {

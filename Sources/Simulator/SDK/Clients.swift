@@ -15,6 +15,8 @@ final class Clients {
     var exports: [String: String] = [:]
     /// The revisions of variables that the clients have seen last.
     var revisions: [String: UInt64] = [:]
+    /// A time of the cluster after each acknowledged limit, by the number of its step.
+    var limitTimes: [Int: Int64] = [:]
     private(set) var openStepCount = 0
     /// For each writing method, with the suffix of a cast: the calls so far, and those whose outcome is unknown.
     private(set) var tallies: [String: (sent: Int, open: Int)] = [:]

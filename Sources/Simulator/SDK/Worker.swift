@@ -275,6 +275,7 @@ final class Worker {
         }
         let tag = outside.nextTag()
         let calls = execution.workflowID.isEmpty ? [] : [outside.auditor.call(.result, tag, on: execution.workflowID)]
+        calls.first?.attempt = Attempt(task)
         let request = Temporal.RespondActivityTaskCompletedRequest(
             taskToken: task.taskToken, result: Temporal.payloads(text: tag), namespace: defaultNamespace)
         while answerCount > 0 {

@@ -107,7 +107,7 @@ struct WorkflowCode {
     }
 
     private static func completion(of updateID: String) -> Temporal.Message {
-        let outcome = Temporal.Outcome(value: .success(Temporal.payloads(text: "1")))
+        let outcome = Temporal.Outcome(value: .success(Temporal.payloads(text: updateID)))
         let response = Temporal.Response(meta: .init(updateID: updateID), outcome: outcome.encoded())
         return message("Response", response.encoded(), of: updateID)
     }

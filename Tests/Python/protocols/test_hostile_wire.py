@@ -1,6 +1,81 @@
 """Peers that mean harm. Whatever they do: the process lives, its memory stays within bounds, and a well-behaved call on
-another connection is answered meanwhile. A metric tells the operator what happened:
-docs/internals/hostile-callers.md."""
+another connection is answered meanwhile. A metric tells the operator what happened.
+
+The known attacks follow. Limits are those of `wire` in Sources/Base/Limits.swift, and metrics have the prefix `raftoral_`.
+
+rapid reset (CVE-2023-44487); floods of SETTINGS, PING, PRIORITY, RST_STREAM, empty DATA
+    limits   unproductiveFrameBurstMax, unproductiveFramesPerSecondMax, patienceMilliseconds, abandonedCallMicroseconds
+    metrics  wire_floods_total
+    tests    test_rapid_reset, test_floods_of_frames_that_bring_nothing, test_flood_of_empty_data
+streams that the node must reset (CVE-2025-8671)
+    limits   the same
+    metrics  wire_induced_resets_total
+    tests    test_streams_that_the_server_has_to_reset
+CONTINUATION flood (CVE-2024-27316), HPACK bomb
+    limits   headerBlockByteCountMax; nghttp2 counts CONTINUATIONs
+    metrics  wire_header_bombs_total, wire_floods_total
+    tests    test_flood_of_continuations, test_header_bombs
+header list over the limit
+    limits   headerListByteCountMax
+    metrics  wire_requests_refused_total
+    tests    test_header_list_over_the_limit_fails_the_call_only
+compression bombs, gzip members that cost time and contain nothing
+    limits   messageByteCountMax after inflating, inflatedByteCountPerTurnMax
+    metrics  wire_inflation_bombs_total, grpc_server_handled_total
+    tests    test_compressed_messages_that_mean_harm
+windows of zero, callers that never read
+    limits   unreadAnswerByteCountMax, streamOutputByteCountMax, outboundByteCountPerConnectionMax, outboundByteCountMax,
+             outputHighWatermarkByteCount, stalledOutputMilliseconds
+    metrics  wire_outbound_buffered_bytes, wire_unread_output_total, wire_stalled_connections_total
+    tests    test_zero_windows, test_callers_that_never_read, UnreadOutputTests
+a window that stays at zero
+    limits   keepaliveIntervalMilliseconds
+    metrics  wire_stalled_answers_total
+    tests    test_zero_windows_are_not_held_for_ever
+slow loris before the preface, within it, SETTINGS, HEADERS and DATA
+    limits   handshakeTimeoutMilliseconds, keepaliveIntervalMilliseconds, keepaliveTimeoutMilliseconds
+    metrics  wire_timeouts_total for silent callers; wire_protocol_errors_total when the bytes make an invalid frame;
+             wire_floods_total within a header block, where nghttp2 counts every piece as a CONTINUATION
+    tests    test_slow_loris, 2,000 callers
+slow loris within the TLS handshake
+    limits   handshakeCountMax, handshakeTimeoutMilliseconds
+    metrics  tls_handshakes_total
+    tests    in test_security.py: test_thousands_of_callers_who_never_finish_their_handshake, test_handshakes_that_never_end
+many connections, calls, unfinished messages
+    limits   connectionCountMax, openCallByteCountMax, unsentRefusalCountMax, inboundByteCountPerConnectionMax,
+             inboundByteCountMax
+    metrics  wire_connections, wire_connections_refused_total, wire_connections_evicted_total, wire_open_call_bytes,
+             wire_excess_calls_total, wire_inbound_buffered_bytes
+    tests    HTTP2ConnectionTests, ManyCallsTests
+many large requests or reads at once; large requests that are announced and never sent
+    limits   largeRequestByteCountMax, bulkByteCountPerTurnMax
+    metrics  wire_inbound_buffered_bytes, wire_postponed_reads_total
+    tests    LargeCallsTests
+one connection that sends without pause
+    limits   reactor.readByteCountPerTurnMax
+    metrics  loop_lag_seconds
+    tests    NetworkTests.testOneFastSenderDoesNotHoldTheLoop
+wrong lengths, truncated messages, garbage protobuf, deep nesting, wrong content types and methods
+    limits   messageByteCountMax; messages nest to a fixed depth
+    metrics  wire_requests_refused_total, grpc_server_handled_total
+    tests    test_nonsense_gets_an_answer, MessagesContractTests
+HTTP/1.1 that is malformed, ambiguous, too large or too slow
+    limits   docs/reference/wire.md#http
+    metrics  wire_requests_refused_total, wire_protocol_errors_total, wire_timeouts_total
+    tests    test_http_connections.py, the fuzzers
+HTTP/1.1 with --no-http, TLS on the cleartext port, invalid frames, random bytes
+    limits   HTTP/2 itself
+    metrics  wire_protocol_errors_total
+    tests    test_who_speaks_something_else_is_cut, test_random_bytes, the fuzzers
+cleartext or garbage on the TLS port
+    limits   OpenSSL
+    metrics  tls_handshakes_total
+    tests    in test_security.py: test_garbage_instead_of_tls
+connect and vanish
+    limits   connectionCountMax, reactor.acceptCountPerTurnMax
+    metrics  wire_connections_accepted_total
+    tests    test_connect_and_vanish
+"""
 
 import gzip
 import os

@@ -99,9 +99,12 @@ extension Action {
             [
                 .word(["halving", "halving", "whole"]),
                 .word(["toTheEnd", "toTheEnd", "toTheEnd", "aborted", "aborted", "stalled"]),
+                .word(["plain", "slowWorkers", "slowWorkers"]),
             ]
         ) {
-            $0.split(halves: $1[0] == "halving", Examination.SplitCourse(rawValue: $1[1]) ?? .toTheEnd)
+            $0.split(
+                halves: $1[0] == "halving", Examination.SplitCourse(rawValue: $1[1]) ?? .toTheEnd,
+                delaysAnswers: $1[2] == "slowWorkers")
         },
         cluster("backUp", .backups, rarely: .init(counts: 1...2, percents: 10...60)) { exam, step in
             exam.cluster.inflict(Fault(kind: .backUp, at: 0, duration: 0, choice: exam.choice(step)))

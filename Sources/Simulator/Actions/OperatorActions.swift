@@ -24,8 +24,8 @@ extension Action {
         client(
             "reset", .resets, weight: 5,
             [
-                .id, .word(["newest", "newest", "previous", "previous", "first"]),
-                .word(["last", "middle", "earliest"]),
+                .id, .word(["newest", "newest", "again", "again", "previous", "first"]),
+                .word(["last", "last", "middle", "earliest"]),
                 .word(["reapplying", "reapplying", "dropping"]),
             ], reset),
         client("repairRun", .repairs, weight: 5, [.id, .word(["safely", "safely", "withRepeats", "decidingAgain"])]) {
@@ -102,7 +102,9 @@ extension Action {
     }
 
     @Sendable private static func reset(_ clients: Clients, _ step: Plan.Step) async {
-        guard let run = await clients.run(clients.execution(step), step) else { return }
+        // With `again`, the operator makes another attempt from the same run.
+        let base = step[1] == "again" ? clients.resetBases[clients.workflowID(step)] : nil
+        guard let run = await clients.run(base ?? clients.execution(step), step) else { return }
         let points = run.events.filter { $0.eventType == .workflowTaskCompleted }.map(\.eventID)
         guard !points.isEmpty else { return }
         let place = ["earliest": 0, "middle": points.count / 2][step[2]] ?? points.count - 1
@@ -112,6 +114,7 @@ extension Action {
             namespace: defaultNamespace, workflowExecution: .init(workflowID: run.workflowID, runID: run.runID),
             reason: step.tag, workflowTaskFinishEventID: points[place], requestID: step.tag,
             resetReapplyExcludeTypes: call.keepsSignals ? [] : [.signal, .update])
+        clients.resetBases[run.workflowID] = request.workflowExecution
         let runID = await clients.write(request, step, noting: [call])?.runID
         clients.outside.hear(of: runID ?? "", of: run.workflowID)
     }
@@ -122,6 +125,7 @@ extension Action {
         var request = Temporal.StartBatchOperationRequest(
             namespace: defaultNamespace, visibilityQuery: query, jobID: step.tag, reason: step.tag)
         var calls: [Call] = []
+        clients.runsBeforeJobs[step.number] = Set(clients.outside.runIDs.values.joined())
         switch step[1] {
         case "signal":
             let input = Temporal.payloads(text: "- \(step.rest(from: 2))")

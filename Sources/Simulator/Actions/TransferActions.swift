@@ -30,7 +30,9 @@ extension Action {
                 try await tools.releaseHeldRuns()
             }
         },
-        client("moveAndUndo", .moves, [.startedID, .word(["10", "100", "500"]), .word(["once", "thrice"])]) {
+        client(
+            "moveAndUndo", .moves, [.startedID, .word(["10", "300", "1000"]), .word(["once", "thrice", "thrice"])]
+        ) {
             clients, step in
             await clients.transfer(step) { tools in
                 for _ in 0..<(step[2] == "thrice" ? 3 : 1) { await clients.moveAndUndo(step, tools) }

@@ -12,7 +12,8 @@ extension Examination {
     }
 
     /// Returns about 200 ms before the freeze, so that the calls of the next steps meet it.
-    func split(halves: Bool, _ course: SplitCourse) {
+    /// - Parameter delaysAnswers: the workers have their tasks until just after the freeze.
+    func split(halves: Bool, _ course: SplitCourse, delaysAnswers: Bool) {
         guard let groups = cluster.groups else { return }
         cluster.pass(.seconds(2)) { groups.isSettled }
         guard groups.splitDefault(halves: halves) else { return }
@@ -26,5 +27,6 @@ extension Examination {
         faults.freezeDelay = .milliseconds(230)
         cluster.pass(.seconds(13)) { faults.freezeDelay == nil || groups.isSettled }
         faults.freezeDelay = nil
+        for worker in workers.running where delaysAnswers { worker.busyUntil = outside.now + .milliseconds(240) }
     }
 }

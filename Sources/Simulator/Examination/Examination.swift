@@ -148,7 +148,8 @@ final class Examination {
             let request = Temporal.DescribeBatchOperationRequest(namespace: defaultNamespace, jobID: step.tag)
             guard let job = await clients.read(request, step) else { continue }
             outside.auditor.checkJob(
-                job, of: step.cast.workflowType, in: runs, skewMilliseconds: plan.hasGroups ? 2_000 : 0)
+                job, of: step.cast.workflowType, after: clients.runsBeforeJobs[step.number] ?? [], in: runs,
+                skewMilliseconds: plan.hasGroups ? 2_000 : 0)
         }
     }
 

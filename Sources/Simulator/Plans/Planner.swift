@@ -54,6 +54,8 @@ struct Planner {
     private mutating func drawCast() -> StepSource {
         var features = drawFeatures(ofCluster: false, shares: [120, 200, 350])
         if chosen == nil, plan.hasGroups, random.chance(perMille: 400) { features.formUnion([.children, .messages]) }
+        // The call of an update stays open for a whole task, so a split interrupts it most often.
+        if chosen == nil, troubles.contains(.splits), random.chance(perMille: 300) { features.insert(.updates) }
         for feature in Feature.allCases
         where chosen == nil && features.contains(feature) && random.chance(perMille: 350) {
             features.formUnion(feature.companions)

@@ -17,6 +17,10 @@ final class Clients {
     var revisions: [String: UInt64] = [:]
     /// A time of the cluster after each acknowledged limit, by the number of its step.
     var limitTimes: [Int: Int64] = [:]
+    /// The runs that had begun before each batch job, by the number of its step.
+    var runsBeforeJobs: [Int: Set<String>] = [:]
+    /// The base run of the last reset of each workflow id.
+    var resetBases: [String: Temporal.WorkflowExecution] = [:]
     private(set) var openStepCount = 0
     /// For each writing method, with the suffix of a cast: the calls so far, and those whose outcome is unknown.
     private(set) var tallies: [String: (sent: Int, open: Int)] = [:]

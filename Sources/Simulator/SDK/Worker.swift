@@ -31,6 +31,8 @@ final class Worker {
 
     let machine: ClientMachine
     var mishap: Mishap?
+    /// It takes tasks, and answers none before this time.
+    var busyUntil: Nanoseconds = 0
     /// The namespace could not be described, so the process ends.
     var onFailedStart: () -> Void = {}
     private let identity: String
@@ -138,6 +140,7 @@ final class Worker {
         let mishap = self.mishap.take()
         await caller.sleep(
             milliseconds: mishap == .late ? 4_500 : random.drawLogarithmic(1...settings.workMillisecondsMax))
+        if outside.now < busyUntil { await caller.sleep(milliseconds: (busyUntil - outside.now) / 1_000_000) }
         return mishap == .drop ? nil : (mishap == .error, mishap == .twice ? 2 : 1)
     }
 

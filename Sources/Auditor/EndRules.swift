@@ -20,7 +20,7 @@ extension Auditor {
         switch reason {
         case "by parent close policy":
             return incompleteIDs.contains(run.start.parentWorkflowExecution?.workflowID ?? "")
-                || evidence.closedParents(of: run).contains { $0.policy == .terminate }
+                || evidence.closedParents(of: run).contains { $0.policy == .terminate && $0.run.end?.time ?? 0 <= run.end?.time ?? 0 }
         case "TerminateIfRunning WorkflowIdReusePolicy":
             return evidence.runs(of: id).contains { $0.beginsChain && $0.beginTime == run.end?.time }
         default: return terminatingSchedules.contains(where: id.hasPrefix)

@@ -44,6 +44,9 @@ extension SimulationOutcome {
             lines.append("  last events of \(tail.host):")
             lines += tail.lines.map { "    " + $0 }
         }
+        if examined?.plan.steps.count ?? 0 > 25 {
+            lines.append("  to shorten this plan, repeat seed \(seed) with --minimise")
+        }
         return lines.joined(separator: "\n")
     }
 }

@@ -107,7 +107,7 @@ struct SimulatorCommand: ProgramCommand {
     @Flag(help: "Print every event, to compare two runs of one seed.")
     var events = false
 
-    @Flag(help: "Find the fewest faults with which a failing seed still fails.")
+    @Flag(help: "Find the fewest steps or faults with which a failing seed still fails.")
     var minimise = false
 
     @Flag(
@@ -147,8 +147,9 @@ struct SimulatorCommand: ProgramCommand {
         if let name = features.split(separator: ",").first(where: { Feature(rawValue: String($0)) == nil }) {
             throw UsageError("there is no feature '\(name)'")
         }
-        if let plan, givenPlan == nil {
-            throw UsageError("cannot read a plan from \(plan): copy the lines below 'the plan' of a failure into it")
+        if let plan {
+            guard let text = planText else { throw UsageError("cannot read \(plan): give a text file in UTF-8") }
+            do { _ = try Plan(text) } catch { throw UsageError("\(plan) is no plan: \(error)") }
         }
         if let text = inject.split(separator: ",").first(where: { Self.bug(named: $0) == nil }) {
             throw UsageError("no injected bug has '\(text)' in its name: --injected-bugs prints the names")
@@ -185,9 +186,8 @@ struct SimulatorCommand: ProgramCommand {
 
     // MARK: - Seeds
 
-    private var givenPlan: Plan? {
-        plan.flatMap { try? String(contentsOfFile: $0, encoding: .utf8) }.flatMap(Plan.init)
-    }
+    private var planText: String? { plan.flatMap { try? String(contentsOfFile: $0, encoding: .utf8) } }
+    private var givenPlan: Plan? { planText.flatMap { try? Plan($0) } }
 
     /// Whether a flag asks for a workload, a cluster or faults that plans do not have.
     private var choosesOtherWork: Bool {
@@ -315,7 +315,8 @@ struct SimulatorCommand: ProgramCommand {
         let outcome = simulate(options)
         let cost = Cost(
             processorSeconds: Cost.processorSeconds - before, virtualSeconds: Double(outcome.virtualTime) / 1e9,
-            workflows: outcome.statistics.workflowsEnded, variables: outcome.statistics.variableOperations,
+            workflows: outcome.statistics.workflowsEnded + outcome.statistics.executionsEnded,
+            variables: outcome.statistics.variableOperations,
             calls: outcome.statistics.calls)
         return (outcome, cost)
     }

@@ -8,7 +8,7 @@ import XCTest
 final class PlanTests: XCTestCase {
     private func run(_ text: String, seed: UInt64, expectsFailures: Bool = true) throws -> SimulationOutcome {
         var options = SimulationOptions(seed: seed)
-        options.plan = try XCTUnwrap(Plan(text), text)
+        options.plan = try Plan(text)
         options.expectsFailures = expectsFailures
         return simulate(options)
     }
@@ -16,16 +16,27 @@ final class PlanTests: XCTestCase {
     func testAPlanIsReadFromItsText() {
         for seed in UInt64(1)...20 {
             let text = Planner.plan(seed: seed).description
-            XCTAssertEqual(Plan(text)?.description, text)
-            XCTAssertEqual(Plan("\u{FEFF}" + text.replacingOccurrences(of: "\n", with: "\r\n    "))?.description, text)
+            XCTAssertEqual(try Plan(text).description, text)
+            XCTAssertEqual(
+                try Plan("\u{FEFF}" + text.replacingOccurrences(of: "\n", with: "\r\n    ")).description, text)
         }
-        XCTAssertNil(Plan("nodes 1 shards 1 archive false\n1 0 fly a"))
+    }
+
+    func testAMisspeltWordOfAPlanIsNamed() {
+        for (step, word) in [
+            ("fly a", "fly"), ("start a plian", "plian"), ("signal a current idle,step singel", "singel"),
+            ("unpause a now", "now"),
+        ] {
+            XCTAssertThrowsError(try Plan("nodes 1 shards 1 archive false\n1 0 \(step)")) {
+                XCTAssert("\($0)".contains("\"\(word)\""), "\($0)")
+            }
+        }
     }
 
     /// An issue that fixes one of them deletes it from the list.
     func testEveryExpectedFailureStillFails() throws {
         for failure in ExpectedFailure.all {
-            XCTAssertTrue(failure.isPossible(try XCTUnwrap(Plan(failure.plan))), failure.name)
+            XCTAssertTrue(failure.isPossible(try Plan(failure.plan)), failure.name)
             let breaks = try (UInt64(1)...40).contains {
                 try run(failure.plan, seed: $0).examined?.brokenRules.contains(failure.rules[0].description) == true
             }
@@ -35,7 +46,7 @@ final class PlanTests: XCTestCase {
 
     func testAnExpectedRuleStillHoldsOutsideItsCombination() throws {
         var options = SimulationOptions(seed: 1)
-        options.plan = Plan("nodes 3 shards 1 archive false\n1 0 cutLink bothWays")
+        options.plan = try Plan("nodes 3 shards 1 archive false\n1 0 cutLink bothWays")
         XCTAssertEqual(simulate(options).examined?.brokenRules, [])
         let auditor = Auditor()
         auditor.report(.workContinues, "")
@@ -105,7 +116,7 @@ final class PlanTests: XCTestCase {
     }
 
     func testAKnownFaultExcusesOnlyItsOwnCast() throws {
-        let plan = try XCTUnwrap(Plan("nodes 1 shards 1 archive false\n1 0 revive a\n2 0 export a2"))
+        let plan = try Plan("nodes 1 shards 1 archive false\n1 0 revive a\n2 0 export a2")
         let auditor = Auditor()
         for id in ["b", "a2"] { auditor.report(.decisionsFollowHistory, of: id, "") }
         XCTAssertEqual(auditor.findings.map { $0.expectedFailures(in: plan).count }, [1, 0])

@@ -33,23 +33,6 @@ package struct Plan: Sendable, CustomStringConvertible {
 
     init() {}
 
-    /// Returns nil unless the text has the form of `description`.
-    package init?(_ text: String) {
-        let lines = text.drop { $0 == "\u{FEFF}" }.split(whereSeparator: \.isNewline).map {
-            $0.split(whereSeparator: \.isWhitespace).map(String.init)
-        }
-        .filter { !$0.isEmpty }
-        guard let head = lines.first, head.count == 6, let nodes = Int(head[1]), let shards = Int(head[3]),
-            let archive = Bool(head[5]), (1...5).contains(nodes), (1...8).contains(shards)
-        else { return nil }
-        (nodeCount, shardCount, hasArchive) = (nodes, shards, archive)
-        for line in lines.dropFirst() {
-            guard line.count > 2, let number = Int(line[0]), let time = UInt32(line[1]), Action.named[line[2]] != nil
-            else { return nil }
-            steps.append(Step(number: number, milliseconds: UInt64(time), words: Array(line[2...])))
-        }
-    }
-
     package var description: String {
         let lines = steps.map { "\($0.number) \($0.milliseconds) \($0.words.joined(separator: " "))" }
         return (["nodes \(nodeCount) shards \(shardCount) archive \(hasArchive)"] + lines).joined(separator: "\n")

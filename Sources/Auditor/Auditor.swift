@@ -37,6 +37,10 @@ package final class Auditor {
     private(set) var webhooks: Set<String> = []
     /// What handlers have seen, by the tags of their operations.
     private(set) var requestIDs: [String: Set<String>] = [:]
+    /// The first attempt of each activity id whose heartbeat was acknowledged.
+    private(set) var heartbeats: [String: Int32] = [:]
+    /// Times of the cluster in which a schedule was paused throughout, by the beginning of its workflow ids.
+    package var schedulePauses: [(prefix: String, begin: Int64, end: Int64)] = []
     private var values: [String: [UInt64: [UInt8]]] = [:]
 
     package init() {}
@@ -66,6 +70,10 @@ package final class Auditor {
     package func note(_ attempt: Attempt) { attempts.append(attempt) }
     package func note(runID: String, of workflowID: String) { knownRuns[runID] = workflowID }
     package func note(webhook url: String) { webhooks.insert(url) }
+
+    package func noteHeartbeat(of attempt: Attempt) {
+        heartbeats[attempt.activityID] = heartbeats[attempt.activityID] ?? attempt.number
+    }
 
     package func note(requestID: String, of operation: OperationName) {
         requestIDs[operation.tag, default: []].insert(requestID)
@@ -105,6 +113,8 @@ package final class Auditor {
         for run in savedRuns { incompleteIDs.insert(run.workflowID) }
         (attempts, readings, knownRuns, savedRuns) = ([], [], [:], [])
         requestIDs = [:]
+        heartbeats = [:]
+        schedulePauses = []
         namespaces.deprecationTimes = [:]
     }
 
@@ -124,6 +134,7 @@ package final class Auditor {
         checkResults(evidence)
         checkOperations(evidence)
         checkPolicies(evidence)
+        checkSchedulePauses(evidence)
         checkPins(evidence)
         for prefix in exclusiveSchedules { checkSchedule(prefix, evidence) }
     }

@@ -72,11 +72,13 @@ package struct Attempt {
     let activityID: String
     let number: Int32
     let startTime: Int64
+    let hasDetails: Bool
 
     package init(_ task: Temporal.PollActivityTaskQueueResponse) {
         workflowID = task.workflowExecution?.workflowID ?? ""
         activityID = task.activityID
         number = task.attempt
+        hasDetails = !task.heartbeatDetails.isEmpty
         startTime = task.startedTime?.inMilliseconds ?? 0
     }
 }

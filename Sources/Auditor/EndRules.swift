@@ -20,10 +20,27 @@ extension Auditor {
         switch reason {
         case "by parent close policy":
             return incompleteIDs.contains(run.start.parentWorkflowExecution?.workflowID ?? "")
-                || evidence.closedParents(of: run).contains { $0.policy == .terminate && $0.run.end?.time ?? 0 <= run.end?.time ?? 0 }
+                || evidence.closedParents(of: run).contains {
+                    $0.policy == .terminate && $0.run.end?.time ?? 0 <= run.end?.time ?? 0
+                }
         case "TerminateIfRunning WorkflowIdReusePolicy":
             return evidence.runs(of: id).contains { $0.beginsChain && $0.beginTime == run.end?.time }
         default: return terminatingSchedules.contains(where: id.hasPrefix)
+        }
+    }
+
+    /// The id of a scheduled workflow ends with its nominal time, such as `T00:00:09Z`. No plan lasts for a day.
+    func checkSchedulePauses(_ evidence: Evidence) {
+        let day: Int64 = 86_400_000
+        for (prefix, begin, end) in schedulePauses {
+            for run in evidence.runs where run.workflowID.hasPrefix(prefix) && run.workflowID.hasSuffix("Z") {
+                let time =
+                    run.workflowID.dropLast().suffix(8).split(separator: ":").reduce(0) { $0 * 60 + (Int64($1) ?? 0) }
+                    * 1_000
+                if begin % day < time, time < end % day {
+                    report(.pausesHold, "\(run.name) has a time in the pause of its schedule")
+                }
+            }
         }
     }
 

@@ -26,7 +26,8 @@ extension Auditor {
             return timeout == 0 || answered < sent + timeout ? (.timesAreKept, "times out early") : nil
         case (.activityTaskScheduledEventAttributes(let activity), .activityTaskTimedOut),
             (.activityTaskScheduledEventAttributes(let activity), .activityTaskFailed):
-            let isRetried = activity.retryPolicy?.maximumAttempts == 0 && !step.isWithdrawn && !end.forbidsRetry
+            let isRetried =
+                activity.retryPolicy?.maximumAttempts == 0 && step.withdrawalTime == nil && !end.forbidsRetry
             // The timeout of the run also bounds its activities.
             guard run.start.workflowRunTimeout.inMilliseconds == 0 else { return nil }
             if isRetried { return (.retriesFollowPolicy, "ends an activity that has attempts left") }

@@ -23,6 +23,13 @@ extension Auditor {
                 else { continue }
                 report(.resultsAreTrue, "event \(step.begin.eventID) of \(run.name) has the result '\(result)'")
             }
+            for step in run.steps {
+                guard let (runID, status) = step.reportedEnd, let last = evidence[runID],
+                    !revivedIDs.contains(last.workflowID),
+                    last.status != status || last.nextRunID?.isEmpty == false
+                else { continue }
+                report(.resultsAreTrue, "\(run.name) has heard that its child is \(status) with \(last.name)")
+            }
             if let eventID = run.stepEndedTwice {
                 report(.messagesArriveOnce, "event \(eventID) of \(run.name) has two ends")
             }
@@ -85,6 +92,18 @@ extension Auditor {
 }
 
 extension Run.Step {
+    /// The last run of a child, and how it has ended.
+    fileprivate var reportedEnd: (runID: String, status: Temporal.WorkflowExecutionStatus)? {
+        switch end?.attributes {
+        case .childWorkflowExecutionCompletedEventAttributes(let end): (end.workflowExecution?.runID ?? "", .completed)
+        case .childWorkflowExecutionFailedEventAttributes(let end): (end.workflowExecution?.runID ?? "", .failed)
+        case .childWorkflowExecutionCanceledEventAttributes(let end): (end.workflowExecution?.runID ?? "", .canceled)
+        case .childWorkflowExecutionTerminatedEventAttributes(let end):
+            (end.workflowExecution?.runID ?? "", .terminated)
+        default: nil
+        }
+    }
+
     fileprivate var reportedResult: (workflowID: String, result: String)? {
         switch end?.attributes {
         case .childWorkflowExecutionCompletedEventAttributes(let end):

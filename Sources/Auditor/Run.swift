@@ -20,8 +20,8 @@ package struct Run {
         var handlerRunID: String?
         /// The number of an activity's last attempt.
         var attempt: Int32?
-        /// The workflow has asked to cancel the activity.
-        var isWithdrawn = false
+        /// When the workflow has asked to cancel the activity.
+        var withdrawalTime: Int64?
 
         var operation: OperationName? {
             guard case .nexusOperationScheduledEventAttributes(let operation) = begin.attributes else { return nil }
@@ -81,7 +81,7 @@ package struct Run {
             case .activityTaskStartedEventAttributes(let start):
                 if let place = places[start.scheduledEventID] { steps[place].attempt = start.attempt }
             case .activityTaskCancelRequestedEventAttributes(let request):
-                if let place = places[request.scheduledEventID] { steps[place].isWithdrawn = true }
+                if let place = places[request.scheduledEventID] { steps[place].withdrawalTime = event.time }
             case .nexusOperationStartedEventAttributes(let start):
                 if let place = places[start.scheduledEventID] { steps[place].handlerRunID = start.operationToken }
             case .workflowTaskFailedEventAttributes(let failed) where failed.newRunID == runID:

@@ -24,9 +24,20 @@ extension Auditor {
                     .attemptsRunOnce,
                     "activity \(activityID) of \(id) had the attempts \(attempts.map(\.number)) in \(lives.count) runs")
             }
-            let end = lives.map { ($0.step.end ?? $0.run.end)?.time ?? .max }.max() ?? .max
+            if lives.count == 1, !restartedIDs.contains(id),
+                let bare = attempts.first(where: { $0.number > heartbeats[activityID] ?? .max && !$0.hasDetails })
+            {
+                report(
+                    .acknowledgedActs,
+                    "attempt \(bare.number) of activity \(activityID) of \(id) lacks the heartbeat details")
+            }
+            // A reset schedules a withdrawn activity again.
+            let withdrawal = lives.count == 1 ? lives[0].step.withdrawalTime : nil
+            let end = withdrawal ?? lives.map { ($0.step.end ?? $0.run.end)?.time ?? .max }.max() ?? .max
             if let late = attempts.first(where: { $0.startTime > end }) {
-                report(.recordedStepsRest, "attempt \(late.number) of activity \(activityID) of \(id) follows its end")
+                report(
+                    .recordedStepsRest,
+                    "attempt \(late.number) of activity \(activityID) of \(id) follows its end or cancellation")
             }
         }
         for call in calls where call.keepsSteps {

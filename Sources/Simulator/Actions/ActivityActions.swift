@@ -91,7 +91,8 @@ extension Action {
         case "beating":
             await clients.write(
                 Temporal.RecordActivityTaskHeartbeatByIdRequest(
-                    namespace: space, workflowID: id, runID: run, activityID: activity),
+                    namespace: space, workflowID: id, runID: run, activityID: activity,
+                    details: Temporal.payloads(text: step.tag)),
                 step)
         default:
             await clients.write(

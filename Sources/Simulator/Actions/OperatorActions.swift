@@ -98,7 +98,7 @@ extension Action {
         guard await clients.write(SetLimitRequest(limit: limit, removes: step[1] == "none"), step) != nil else {
             return
         }
-        clients.limitTimes[step.number] = await clients.read(GetOverviewRequest(), step)?.nowMilliseconds
+        clients.limitTimes[step.number] = await clients.clusterTime(step)
     }
 
     @Sendable private static func reset(_ clients: Clients, _ step: Plan.Step) async {

@@ -30,18 +30,11 @@ extension Action {
                 initialPatch: .init(triggerImmediately: .init()), requestID: step.tag)
             await clients.write(request, step)
         },
-        client("patchSchedule", .schedules, weight: 2, [.id, .word(["trigger", "suspend", "resume", "resume"])]) {
-            clients, step in
-            var patch = Temporal.SchedulePatch()
-            switch step[1] {
-            case "suspend": patch.pause = step.tag
-            case "resume": patch.unpause = step.tag
-            default: patch.triggerImmediately = .init(scheduledTime: .init(seconds: Int64(1_000_000_000 + step.number)))
-            }
-            let request = Temporal.PatchScheduleRequest(
-                namespace: defaultNamespace, scheduleID: step.cast.scheduleID, patch: patch, requestID: step.tag)
-            await clients.write(request, step)
+        client("trigger", .schedules, weight: 1, [.id]) { clients, step in
+            let time = Temporal.Timestamp(seconds: Int64(1_000_000_000 + step.number))
+            _ = await clients.patchSchedule(.init(triggerImmediately: .init(scheduledTime: time)), step)
         },
+        client("suspend", .schedules, weight: 1, [.id, .word(["50", "1200"])]) { await $0.suspendSchedule($1) },
         client("updateSchedule", .schedules, rarely: .init(counts: 0...1, percents: 10...100), [.id, policy]) {
             clients, step in
             let id = step.cast.scheduleID
@@ -56,4 +49,26 @@ extension Action {
             await clients.write(request, step)
         },
     ]
+}
+
+extension Clients {
+    /// Returns whether the patch was acknowledged.
+    fileprivate func patchSchedule(_ patch: Temporal.SchedulePatch, _ step: Plan.Step) async -> Bool {
+        let request = Temporal.PatchScheduleRequest(
+            namespace: defaultNamespace, scheduleID: step.cast.scheduleID, patch: patch, requestID: outside.nextTag())
+        return await write(request, step) != nil
+    }
+
+    /// The end of an earlier pause could cut this one short, so only the first pause of a schedule is judged.
+    fileprivate func suspendSchedule(_ step: Plan.Step) async {
+        let era = outside.era
+        guard await patchSchedule(.init(pause: step.tag), step) else { return }
+        let begin = await clusterTime(step)
+        await caller.sleep(milliseconds: UInt64(step[1]) ?? 1)
+        let end = await clusterTime(step)
+        if resumedSchedules.insert(step.cast).inserted, let begin, let end, era == outside.era {
+            auditor.schedulePauses.append((step.cast.scheduleID + "-", begin, end))
+        }
+        _ = await patchSchedule(.init(unpause: step.tag), step)
+    }
 }

@@ -39,6 +39,7 @@ final class Examination {
             let isHarmless = finding.rule.guarantee != .progress && finding.rule.guarantee != .oneCluster
             if !isHarmless || finding.expectedFailures(in: plan).isEmpty { isStopped = true }
         }
+        outside.hasGroups = plan.hasGroups
         cluster.servers[Webhooks.host] = Webhooks.server(outside)
         for cast in plan.firstSteps(of: "createSchedule").map(\.cast) {
             let part = plan.part(of: cast)
@@ -133,9 +134,9 @@ final class Examination {
         }
     }
 
-    /// `LimitChecker` has the limits of several groups, whose times cannot be compared so closely.
+    /// A restore may undo a limit.
     private func checkLimits(_ runs: [Run]) {
-        guard !plan.hasGroups, outside.era == 0 else { return }
+        guard outside.era == 0 else { return }
         for step in plan.firstSteps(of: "limit") where !plan.part(of: step.cast).has("changeLimit") {
             guard let time = clients.limitTimes[step.number], let limit = Int(step[1]) else { continue }
             outside.auditor.checkLimit(limit, of: step.cast.workflowType, since: time, in: runs)

@@ -1,5 +1,6 @@
 import RaftoralAuditor
 import RaftoralBase
+import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport
@@ -21,6 +22,7 @@ final class Clients {
     var runsBeforeJobs: [Int: Set<String>] = [:]
     /// The base run of the last reset of each workflow id.
     var resetBases: [String: Temporal.WorkflowExecution] = [:]
+    var resumedSchedules: Set<Cast> = []
     private(set) var openStepCount = 0
     /// For each writing method, with the suffix of a cast: the calls so far, and those whose outcome is unknown.
     private(set) var tallies: [String: (sent: Int, open: Int)] = [:]
@@ -103,6 +105,11 @@ final class Clients {
 
     func read<Request: MethodRequest>(_ request: Request, _ step: Plan.Step) async -> Request.Answer? {
         try? await caller(of: step).send(request).get()
+    }
+
+    /// Nil with several groups, because each has a time of its own.
+    func clusterTime(_ step: Plan.Step) async -> Int64? {
+        outside.hasGroups ? nil : await read(GetOverviewRequest(), step)?.nowMilliseconds
     }
 
     func keep(_ step: Plan.Step, repetition: @escaping () async -> Void) {

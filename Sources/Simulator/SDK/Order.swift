@@ -11,10 +11,10 @@ struct Order: Sendable {
         Order(verb: "idle", weight: 3),
         // As `idle`, but a signal with it has over 1 KiB.
         Order(verb: "large", weight: 1),
-        // `doomed` fails once and for good, and its workflow with it. `single` has one attempt.
-        Order(verb: "step", weight: 6, parameters: [.word(["plain", "single", "slow", "doomed"])]),
+        // `doomed` fails once and for good, and its workflow with it. `single` has one attempt. `shaky` fails twice, after a heartbeat.
+        Order(verb: "step", weight: 6, parameters: [.word(["plain", "single", "slow", "doomed", "shaky"])]),
         Order(verb: "steps", weight: 2),
-        Order(verb: "withdraw", weight: 1),
+        Order(verb: "withdraw", weight: 2),
         Order(verb: "timer", weight: 3, parameters: [.word(["1", "300", "3000"])]),
         Order(
             verb: "child", weight: 8,

@@ -13,6 +13,7 @@ final class Outside {
     var anyPlacement: () -> [String: String] = { [:] }
     /// The nodes of a cluster that a promotion has replaced, and that have started since.
     var replaced: Set<HostPort> = []
+    var hasGroups = false
     /// The plan is over.
     var isWindingDown = false
     /// The activities of the type `doomed` that have failed. Their cause is gone since.

@@ -254,18 +254,20 @@ final class Worker {
             outside.auditor.note(Attempt(task))
             outside.attempts[execution.workflowID] = (task.activityID, execution.runID)
         }
+        let isShaky = type == "shaky" && task.attempt < 3
         guard var (fails, answerCount) = await work() else { return }
-        for _ in 0..<(type == "slow" ? 3 : 0) where !fails {
-            await caller.sleep(milliseconds: 500)
+        for _ in 0..<(type == "slow" ? 3 : isShaky ? 1 : 0) where !fails {
+            await caller.sleep(milliseconds: isShaky ? 200 : 500)
             let beat = Temporal.RecordActivityTaskHeartbeatRequest(
                 taskToken: task.taskToken, details: Temporal.payloads(text: "beat"), namespace: defaultNamespace)
             guard let answer = try? await caller.send(beat).get() else { continue }
-            if answer.cancelRequested {
+            if era == outside.era { outside.auditor.noteHeartbeat(of: Attempt(task)) }
+            if answer.cancelRequested, !isShaky {
                 await caller.send(
                     Temporal.RespondActivityTaskCanceledRequest(taskToken: task.taskToken, namespace: defaultNamespace))
                 return
             }
-            fails = answer.activityPaused || answer.activityReset
+            fails = isShaky || answer.activityPaused || answer.activityReset
         }
         let isDoomed = type == "doomed" && outside.failedActivityIDs.insert(task.activityID).inserted
         let failure = Temporal.Failure(

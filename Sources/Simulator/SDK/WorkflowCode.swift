@@ -172,7 +172,7 @@ struct WorkflowCode {
             let child = Temporal.StartChildWorkflowExecutionCommandAttributes(
                 workflowID: other, workflowType: start.workflowType, taskQueue: .init(name: Self.queue),
                 input: Temporal.payloads(text: "\(tag()) \(rest(3))"), workflowTaskTimeout: Self.taskTimeout,
-                parentClosePolicy: policy)
+                parentClosePolicy: policy, retryPolicy: start.retryPolicy)
             return [.startChildWorkflowExecutionCommandAttributes(child)]
         case "operation":
             let operation = Temporal.ScheduleNexusOperationCommandAttributes(

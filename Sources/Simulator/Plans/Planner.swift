@@ -36,6 +36,8 @@ struct Planner {
         troubles = drawFeatures(ofCluster: true, shares: [200, 350, 500])
         // Such a seed takes long, and often ends at a known fault.
         if chosen == nil, random.chance(perMille: 500) { troubles.remove(.lastingFaults) }
+        // These faults cost little time.
+        if chosen == nil, random.chance(perMille: 250) { troubles.insert(.proposalFaults) }
         let needsArchive = chosen?.contains(.promotions) == true
         let hasGroups = shards ?? (chosen?.contains(.splits) == true || !needsArchive && random.chance(perMille: 500))
         if hasGroups {

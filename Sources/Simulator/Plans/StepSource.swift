@@ -26,6 +26,9 @@ struct StepSource {
             common += [Action](repeating: action, count: action.weight * (random.pick(factors) ?? 1))
         }
         placeRare(enabled)
+        // Runs that never end by themselves last through procedures of several steps. Many steps would overfill their histories.
+        guard cast != nil, count <= 120, random.chance(perMille: 550) else { return }
+        for word in ["finish", "complete", "fail", "work"] { wordWeights[word] = 0 }
     }
 
     var isExhausted: Bool { drawnCount >= count }

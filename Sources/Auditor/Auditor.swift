@@ -115,7 +115,6 @@ package final class Auditor {
         requestIDs = [:]
         heartbeats = [:]
         schedulePauses = []
-        namespaces.deprecationTimes = [:]
     }
 
     // MARK: - The audit

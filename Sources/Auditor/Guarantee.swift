@@ -44,7 +44,7 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
     package static let messagesArriveOnce = Rule(.messages, "a message arrives once")
     package static let messagesKeepOrder = Rule(.messages, "the messages of a run keep their order")
     package static let successorsKeepOrder = Rule(.messages, "the messages of a chain of runs keep their order")
-    package static let waitingMessagesKeepOrder = Rule(.messages, "runs keep the order of messages to a failed task")
+    package static let waitingMessagesKeepOrder = Rule(.messages, "messages that wait keep their order across runs")
     package static let chainsKeepOrder = Rule(.messages, "messages keep their order across resets and new starts")
     package static let orphansRest = Rule(.messages, "a child whose start is not recorded does no work")
     package static let sameAsOneGroup = Rule(.shards, "shards give the outcome of one group")

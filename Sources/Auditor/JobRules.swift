@@ -19,6 +19,8 @@ extension Auditor {
         for run in stored where !revivedIDs.contains(run.workflowID) {
             let hasActed = run.effects.contains(Effect(kind, job.jobID))
             if hasActed, run.type != type { report(.jobsActOnTheirRuns, "job \(job.jobID) has acted on \(run.name)") }
+            // The filter asks for the status Running.
+            if run.effects.contains(where: { $0.kind == .pause }) { continue }
             guard isWhole, !hasActed, run.type == type, kind != .cancellation || !run.isAskedToCancel,
                 known.contains(run.runID), end + skewMilliseconds < run.end?.time ?? .max
             else { continue }

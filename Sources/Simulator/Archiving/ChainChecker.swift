@@ -42,6 +42,11 @@ final class ChainChecker {
             && (floor == 1 || images.contains { floor <= $0.index && $0.index <= index })
     }
 
+    /// A new leader writes the chain's last object again if the bucket has lost it.
+    func forgetLastLink(named name: String) {
+        if links.last.map({ names.log($0.first) }) == name { links.removeLast() }
+    }
+
     func didCreate(_ name: String, _ content: [UInt8]) {
         if let image = names.image(in: name), name == names.manifest(of: image) {
             images.append(image)

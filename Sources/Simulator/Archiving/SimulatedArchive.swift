@@ -50,6 +50,7 @@ final class SimulatedArchive {
 
     private func didCreate(_ name: String, _ content: [UInt8]) {
         let own = chain(containing: name)
+        if bucket.hasLostObjects { own.forgetLastLink(named: name) }
         own.didCreate(name, content)
         own.source = own.links.first?.source.map { chain(of: String(name.prefix { $0 != "/" }), $0) }
     }

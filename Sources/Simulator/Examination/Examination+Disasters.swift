@@ -16,6 +16,8 @@ extension Examination {
 
     private func losingTime(_ procedure: () -> Void) {
         outside.era += 1
+        // The new cluster serves before the procedure ends.
+        outside.auditor.namespaces.deprecationTimes = [:]
         procedure()
         outside.era += 1
         outside.auditor.timeHasGoneBack()

@@ -122,7 +122,10 @@ final class Examination {
     }
 
     private func audit() {
-        wait(for: "the clients", seconds: 400) { clients.openStepCount == 0 }
+        guard cluster.pass(.seconds(400), until: { hasFailed || clients.openStepCount == 0 }) else {
+            return outside.auditor.report(
+                .workContinues, "\(clients.openStepCount) procedures of the operator do not end")
+        }
         perform {
             guard let runs = await Settlement(self.clients, self.plan).settle() else { return }
             self.outside.auditor.audit(runs)

@@ -149,6 +149,8 @@ final class Settlement {
             let request = GetWaitsRequest(namespace: defaultNamespace, runIDs: [wait.runID])
             let shown = try? await caller.send(request).get().waits.first
             if let shown, shown.isStuck, !Self.poorExcuses.contains(shown.reason) { continue }
+            // A task that has failed often while its endpoint was gone has a timeout of minutes.
+            if has("renewing"), let shown, shown.isStuck, shown.summary.contains("\"work\" not found") { continue }
             clients.auditor.report(
                 wait.rule, of: wait.workflowID, "\(wait), and the status is '\(shown?.summary ?? "")'")
         }

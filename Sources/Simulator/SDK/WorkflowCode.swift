@@ -121,7 +121,11 @@ struct WorkflowCode {
     /// - Parameter tag: returns a new tag for each step.
     /// - Parameter repeatsCron: false after the last step of the plan, so that cron workflows start no more runs.
     func commands(of workflowID: String, repeatsCron: Bool, tag: () -> String) -> [Command] {
-        var commands = orders.flatMap { self.commands(for: $0, of: workflowID, tag) }
+        // A run may have only so many operations open, and a task with more would fail without end.
+        let isCrowded = openSteps.count + orders.count > 25
+        var commands = orders.filter { !isCrowded || $0[0] != "operation" }.flatMap {
+            self.commands(for: $0, of: workflowID, tag)
+        }
         let isBusy = !openSteps.isEmpty || !commands.isEmpty
         if orders.contains(["withdraw"]) { commands += withdrawals }
         guard repeatsCron || start.cronSchedule.isEmpty else { return commands }

@@ -61,6 +61,7 @@ final class CommandCoverageTests: XCTestCase {
             options.hasTightLimits = true
             options.workerThinkMilliseconds = 300
             if seed % 4 == 0 { options.playOnly([.batch, .updates, .signals]) }
+            if seed % 4 == 1 { options.drawPlan(features: [.webhooks, .terminations], groups: false) }
             if seed % 4 == 2 {
                 options.drawPlan(features: [.resets, .continuations, .nexus, .attributes, .queries], groups: false)
             }

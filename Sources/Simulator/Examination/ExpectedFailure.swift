@@ -161,7 +161,7 @@ struct ExpectedFailure: Sendable {
                 """
         ) { $0.has("restore", "afterOutage") },
         .init(
-            name: "a node stays cut off after its address was taken", issue: 75, rules: [.nodesServe],
+            name: "a node stays cut off after its address was taken", issue: 75, rules: [.nodesServe, .workContinues],
             plan: """
                 nodes 3 shards 1 archive false
                 1 0 takeAddress

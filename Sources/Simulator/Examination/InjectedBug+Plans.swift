@@ -50,7 +50,10 @@ extension InjectedBug {
                 return .updateNamespace(update)
             }
         },
-        planBug("a failed admission leaves a slot unused", Rule.waitsEnd, [.limits, .proposalFaults, .terminations]) {
+        planBug(
+            "a failed admission leaves a slot unused", Rule.waitsEnd, [.limits, .proposalFaults, .terminations],
+            from: 45
+        ) {
             $0.nodeBugs = .forgetsFailedAdmissions
         },
         // Most of these had scripts of their own.

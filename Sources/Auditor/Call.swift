@@ -43,6 +43,8 @@ package final class Call {
     package var mustAct = true
     /// Somebody has sent it again on purpose, after its outcome was known.
     package var isRepeated = false
+    /// For an update: a node sends it again after a split, where the caller of Temporal's API would.
+    package var isResentByNodes = false
     /// For a result: the attempt that has sent it.
     package var attempt: Attempt?
     /// For a reset: whether it reapplies signals.

@@ -10,7 +10,7 @@ extension Auditor {
             let traces = evidence.traces(of: call.effect)
             if call.isRefused, let trace = traces.first {
                 report(
-                    .refusedNeverActs,
+                    call.isResentByNodes ? .updatesActOnce : .refusedNeverActs, of: trace.run.workflowID,
                     "\(call.effect) is in \(trace.run.name)")
             }
             if traces.isEmpty, call.mustAct, call.acknowledgedAt != nil, let id = call.workflowID,
@@ -33,7 +33,8 @@ extension Auditor {
     }
 
     private func rule(against call: Call, actingIn first: Run, _ second: Run) -> Rule {
-        guard call.effect.kind == .update, call.sentCount > 1, first.runID != second.runID else { return .actsOnce }
+        guard call.effect.kind == .update, call.sentCount > 1 || call.isResentByNodes, first.runID != second.runID
+        else { return .actsOnce }
         let isContinued =
             first.end?.eventType == .workflowExecutionContinuedAsNew
             && second.start.continuedExecutionRunID == first.runID

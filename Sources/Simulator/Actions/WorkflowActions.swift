@@ -70,6 +70,7 @@ extension Action {
         client("update", .updates, weight: 12, [.id, target, .order]) { clients, step in
             let (run, calls) = (clients.execution(step), [clients.call(.update, step)])
             guard step[1] != "raftoral" else {
+                calls[0].isResentByNodes = clients.outside.hasGroups
                 let request = UpdateWorkflowRequest(
                     workflowID: run.workflowID, name: "order",
                     input: .init(data: Array("- \(step.rest(from: 2))".utf8)),

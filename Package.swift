@@ -1,58 +1,58 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-/// The import rules: each folder of Sources, and what its files may import. `make check` holds the sources to this table. Every
-/// module may also import Base and Telemetry. docs/internals/architecture.md says what the modules are for.
+/// The import rules: the folder of each module, and what its files may import. `make check` holds the sources to this table. Every
+/// module may also import Base and Telemetry, and none a higher layer. docs/internals/architecture.md says what they are for.
 let imports: KeyValuePairs = [
-    "Base": "Glibc",
-    "Telemetry": "Logging Glibc Synchronization",
-    "Raft": "",
-    "Storage": "Raft CSQLite CChecksum CZstd Glibc",
-    "StorageTesting": "Storage",
-    "Transport": "CNGHTTP2 CHTTPParser COpenSSLShims CZlib Glibc",
-    "Reactor": "CUV CUVShims CCurlShims Glibc Synchronization",
-    "Protobuf": "CProtobuf Glibc",
+    "1-Foundations/Base": "Glibc",
+    "1-Foundations/Telemetry": "Logging Glibc Synchronization",
+    "1-Foundations/Raft": "",
+    "1-Foundations/Storage": "Raft CSQLite CChecksum CZstd Glibc",
+    "1-Foundations/Transport": "CNGHTTP2 CHTTPParser COpenSSLShims CZlib Glibc",
+    "1-Foundations/Reactor": "CUV CUVShims CCurlShims Glibc Synchronization",
+    "1-Foundations/Protobuf": "CProtobuf Glibc",
     "Generated/Messages": "Protobuf Raft CProtobuf CMessages",
     "Generated/TemporalMessages": "Protobuf CProtobuf CTemporalMessages",
     "Generated/EngineMessages": "Protobuf TemporalMessages CProtobuf CTemporalMessages CEngineMessages",
     "Generated/OperatorMessages": "Protobuf TemporalMessages CProtobuf CTemporalMessages",
-    "Access": "Transport Messages CSignatureShims Glibc",
-    "ObjectStores": "Transport Access Reactor COpenSSL FoundationEssentials Glibc",
-    "ClusterClient": "Transport Protobuf Messages",
-    "Router": "Transport Protobuf Messages Access",
-    "Cluster":
+    "2-Server/Access": "Transport Messages CSignatureShims Glibc",
+    "2-Server/ObjectStores": "Transport Access Reactor COpenSSL FoundationEssentials Glibc",
+    "2-Server/ClusterClient": "Transport Protobuf Messages",
+    "2-Server/Router": "Transport Protobuf Messages Access",
+    "2-Server/Cluster":
         "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Synchronization",
-    "Archive": "Raft Storage Protobuf Messages Access ClusterClient Cluster CArchiveShims CZstd",
-    "ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
-    "Web": "Transport Messages Access ProtoJSON Router Cluster Page Glibc",
-    "Audit": "Transport Protobuf Messages Access ProtoJSON Router Cluster Reactor",
-    "Model": "Messages",
-    "Runtime": "Messages Model FoundationEssentials Synchronization",
-    "Engine": "Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model",
-    "Workflows":
+    "2-Server/Archive": "Raft Storage Protobuf Messages Access ClusterClient Cluster CArchiveShims CZstd",
+    "2-Server/ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
+    "2-Server/Web": "Transport Messages Access ProtoJSON Router Cluster Page Glibc",
+    "2-Server/Audit": "Transport Protobuf Messages Access ProtoJSON Router Cluster Reactor",
+    "3-StateMachine/Model": "Messages",
+    "3-StateMachine/Engine": "Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model",
+    "4-Services/Runtime": "Messages Model FoundationEssentials Synchronization",
+    "4-Services/Workflows":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck",
-    "Features":
+    "4-Services/Features":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows",
-    "Legacy": "Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows",
-    "Node":
+    "4-Services/Legacy": "Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows",
+    "4-Services/Node":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster Archive Workflows Features Legacy Glibc",
-    "Raftoral":
+    "5-Libraries/Raftoral":
         "Raft Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Cluster Archive Model Runtime Engine Node Web Audit Reactor ObjectStores CoreMetrics Logging FoundationEssentials Glibc Synchronization",
-    "Testing": "Storage Reactor Cluster Raftoral",
-    "Tracing": "Runtime swift-distributed-tracing",
-    "Lifecycle": "Raftoral ServiceLifecycle",
-    "Transfer":
+    "5-Libraries/Testing": "Storage Reactor Cluster Raftoral",
+    "5-Libraries/Tracing": "Runtime swift-distributed-tracing",
+    "5-Libraries/Lifecycle": "Raftoral ServiceLifecycle",
+    "6-Program/Transfer":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Access ClusterClient ProtoJSON Engine Glibc",
-    "Arguments": "FoundationEssentials Glibc",
-    "ClientCommands":
+    "6-Program/Arguments": "FoundationEssentials Glibc",
+    "6-Program/ClientCommands":
         "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient ProtoJSON Engine Reactor Transfer Arguments FoundationEssentials Glibc",
-    "CommandLine":
+    "6-Program/CommandLine":
         "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Node Reactor ObjectStores Raftoral Transfer ClientCommands Arguments FoundationEssentials Glibc Synchronization",
-    "Auditor": "Protobuf TemporalMessages OperatorMessages",
-    "Simulator":
+    "7-Simulation/StorageTesting": "Storage",
+    "7-Simulation/Auditor": "Protobuf TemporalMessages OperatorMessages",
+    "7-Simulation/Simulator":
         "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Router Workflows Node Web Transfer Auditor Foundation Glibc",
-    "SimulatorName": "Simulator",
-    "SimulatorCommand": "Simulator Arguments Foundation",
+    "7-Simulation/SimulatorName": "Simulator",
+    "7-Simulation/SimulatorCommand": "Simulator Arguments Foundation",
 ]
 
 /// Each folder Tests/NAMETests, and the modules that it needs besides NAME and those below it.
@@ -116,12 +116,13 @@ func program(_ name: String, _ path: String, _ modules: String) -> Target {
 
 func module(_ folder: String, _ allowed: String) -> Target {
     let path = "Sources/" + folder
-    if let name = ["CommandLine": "raftoral", "SimulatorCommand": "raftoral-sim"][folder] {
+    let module = moduleName(folder)
+    if let name = ["CommandLine": "raftoral", "SimulatorCommand": "raftoral-sim"][module] {
         return program(name, path, allowed)
     }
-    let common = ["Base": "", "Telemetry": "Base "][folder] ?? "Base Telemetry "
+    let common = ["Base": "", "Telemetry": "Base "][module] ?? "Base Telemetry "
     // `Simulator` is the name that the simulator had in release 0.1.0.
-    let name = folder == "SimulatorName" ? "Simulator" : targetName(moduleName(folder))
+    let name = module == "SimulatorName" ? "Simulator" : targetName(module)
     return .target(name: name, dependencies: dependencies(common + allowed), path: path, swiftSettings: strict)
 }
 
@@ -192,7 +193,7 @@ let package = Package(
         shims("Sources/Generated/CTemporalMessages", "CProtobuf CRequestCheck"),
         shims("Sources/Generated/CEngineMessages", "CProtobuf CTemporalMessages"),
         shims("Sources/Generated/CPublicAPI"),
-        .target(name: "RaftoralPage", path: "Sources/Page", exclude: ["files"]),
+        .target(name: "RaftoralPage", path: "Sources/2-Server/Page", exclude: ["files"]),
 
         // The programs of docs/swift/embedding.md.
         program("greeter", "Examples/Greeter", "Raftoral"),

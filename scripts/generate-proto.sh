@@ -107,7 +107,7 @@ place "$fresh/requests" $generated/CTemporalMessages request_table.c
 # The numbers of fields that are read or written without a generated message.
 protoc --proto_path=proto --include_imports --descriptor_set_out="$fresh/own.bin" raftoral.proto peer.proto
 "$(scripts/venv.sh Examples)" -B scripts/generators/field_numbers.py "$fresh/own.bin" >"$fresh/FieldNumbers.swift"
-place "$fresh" Sources/Protobuf/Generated FieldNumbers.swift
+place "$fresh" Sources/1-Foundations/Protobuf/Generated FieldNumbers.swift
 
 # What server reflection serves: the descriptions of all services, as one FileDescriptorSet.
 protoc --proto_path=proto --proto_path=proto/temporal --include_imports --descriptor_set_out="$fresh/descriptors.bin" raftoral.proto \
@@ -119,7 +119,7 @@ embed "$fresh/descriptors.bin" proto/ raftoral_descriptor_set $generated/CMessag
 "$(scripts/venv.sh Examples)" -B scripts/generators/public_descriptors.py >"$fresh/public.bin"
 embed "$fresh/public.bin" "Temporal's public API" raftoral_public_descriptor_set $generated/CPublicAPI public_descriptors
 scripts/generators/page-files.sh >"$fresh/page_files.c"
-place "$fresh" Sources/Page page_files.c
+place "$fresh" Sources/2-Server/Page page_files.c
 
 mkdir "$fresh/methods"
 python3 -B scripts/messages/methods.py "$fresh/descriptors.bin" proto/methods.toml >"$fresh/methods/Methods.swift"
@@ -128,5 +128,5 @@ mkdir "$fresh/commands"
 python3 -B scripts/messages/commands.py $generated/EngineMessages >"$fresh/commands/CommandSwitches.swift"
 python3 -B scripts/messages/events.py $generated/TemporalMessages/history.pb.swift >"$fresh/commands/EventTypes.swift"
 python3 -B scripts/messages/titles.py $generated/TemporalMessages >"$fresh/commands/Titles.swift"
-place "$fresh/commands" Sources/Engine/Generated '*.swift'
+place "$fresh/commands" Sources/3-StateMachine/Engine/Generated '*.swift'
 exit $outdated

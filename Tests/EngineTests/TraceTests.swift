@@ -20,7 +20,9 @@ final class TraceTests: XCTestCase {
 
     func test_eachFeatureHasAFolderOfTraces() throws {
         let known = try Traces.features() + Self.foldersWithoutCommands
-        let folders = try ["Engine", "Features"].flatMap { try Traces.entries(of: "\(Traces.root)/Sources/\($0)") }
+        let folders = try ["3-StateMachine/Engine", "4-Services/Features"].flatMap {
+            try Traces.entries(of: "\(Traces.root)/Sources/\($0)")
+        }
         XCTAssertEqual(folders.filter { !$0.hasSuffix(".swift") && !known.contains($0) }, [])
     }
 }

@@ -1,5 +1,5 @@
 // The archive, the lease and the seal, as a model for Spin. scripts/check-models.sh checks it.
-// Change a rule here before you change it in Sources/Archive or Sources/Cluster/Fence.
+// Change a rule here before you change it in Sources/2-Server/Archive or Sources/2-Server/Cluster/Fence.
 //
 //   spin -run -m100000 fence.pml               exhaustive search; must report "errors: 0"
 //   spin -DNO_FLOOR -run -m100000 fence.pml    without one rule; must violate an assertion

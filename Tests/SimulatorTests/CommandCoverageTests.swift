@@ -85,7 +85,8 @@ final class CommandCoverageTests: XCTestCase {
 
     /// Returns the cases of `FenceEntry`, which no `.proto` file declares.
     private static func fenceEntries() throws -> [String] {
-        let file = URL(fileURLWithPath: #filePath + "/../../../Sources/Cluster/Fence/FenceEntry.swift").standardized
+        let file = URL(fileURLWithPath: #filePath + "/../../../Sources/2-Server/Cluster/Fence/FenceEntry.swift")
+            .standardized
             .path
         let cases = try String(contentsOfFile: file, encoding: .utf8).components(separatedBy: "\n    case ").dropFirst()
         XCTAssertGreaterThan(cases.count, 3)

@@ -23,11 +23,14 @@ MIGRATION_LOG = "machines(configuration) { logger(.notice,"
 
 def rules(manifest: str) -> dict[str, set[str]]:
     table = manifest.split("let imports: KeyValuePairs = [")[1].split("\n]")[0]
-    return {folder: set(names.split()) for folder, names in re.findall(r'"([\w/]+)":\s+"([^"]*)"', table)}
+    return {folder: set(names.split()) for folder, names in re.findall(r'"([\w/-]+)":\s+"([^"]*)"', table)}
 
 
 def mistakes(root: Path) -> Iterator[str]:
-    for folder, allowed in rules((root / "Package.swift").read_text()).items():
+    table = rules((root / "Package.swift").read_text())
+    yield from layer_mistakes(table)
+    for folder, allowed in table.items():
+        module = Path(folder).name
         used = set()
         for path in sorted((root / "Sources" / folder).rglob("*.swift")):
             for number, line in enumerate(path.read_text().splitlines(), 1):
@@ -36,22 +39,31 @@ def mistakes(root: Path) -> Iterator[str]:
                     name = "swift-distributed-tracing" if found[1] == "Tracing" else found[1].removeprefix("Raftoral") or found[1]
                     used.add(name)
                     if name not in allowed | {"Base", "Telemetry"}:
-                        yield f"{place}: {folder} may not import {name}: see `imports` in Package.swift"
-                yield from (f"{place}: {mistake}" for mistake in call_mistakes(line, folder, path))
+                        yield f"{place}: {module} may not import {name}: see `imports` in Package.swift"
+                yield from (f"{place}: {mistake}" for mistake in call_mistakes(line, module, path))
         # A new feature finds its imports allowed.
-        for name in sorted(allowed - used) if folder != "Features" else []:
-            yield f"Package.swift: no file of {folder} imports {name}: remove it from `imports`"
+        for name in sorted(allowed - used) if module != "Features" else []:
+            yield f"Package.swift: no file of {module} imports {name}: remove it from `imports`"
 
 
-def call_mistakes(line: str, folder: str, path: Path) -> Iterator[str]:
-    for prefix, module in C_CALLS.items():
-        if folder != module and re.search(rf"\b{prefix}[a-z]\w*\(", line):
-            yield f"{prefix}… is called outside of {module}"
+def layer_mistakes(table: dict[str, set[str]]) -> Iterator[str]:
+    # Generated messages stand on the first layer.
+    layers = {Path(folder).name: 1.5 if folder.startswith("Generated/") else int(folder[0]) for folder in table}
+    for folder, allowed in table.items():
+        for name in sorted(allowed):
+            if layers.get(name, 0) > layers[Path(folder).name]:
+                yield f"Package.swift: {folder} may not import {name}, which is in a higher layer"
+
+
+def call_mistakes(line: str, module: str, path: Path) -> Iterator[str]:
+    for prefix, owner in C_CALLS.items():
+        if module != owner and re.search(rf"\b{prefix}[a-z]\w*\(", line):
+            yield f"{prefix}… is called outside of {owner}"
     if found := FORBIDDEN_CALL.search(line):
         yield f"'{found[0].strip()}' traps or blocks the loop"
-    if not folder.startswith("Generated/") and (found := UNDERSCORED_MEMBER.search(line)):
+    if "Generated" not in path.parts and (found := UNDERSCORED_MEMBER.search(line)):
         yield f"'{found[0]}' is underscored: use documented API"
-    if folder in RATE_LIMITED and path.name != "PeerLinks.swift" and LOGGER_CALL.search(line) and MIGRATION_LOG not in line:
+    if module in RATE_LIMITED and path.name != "PeerLinks.swift" and LOGGER_CALL.search(line) and MIGRATION_LOG not in line:
         yield "the line passes the rate limit: use NodeContext.log"
 
 

@@ -113,7 +113,7 @@ class Sources:
         found = list(declarations(code))
         own = {name for outer, name, _, _ in found if not outer}
         return any(
-            not name or file_counts[name] > 1 or (is_public and path.parts[1] in PUBLIC_MODULES)
+            not name or file_counts[name] > 1 or (is_public and path.parts[2] in PUBLIC_MODULES)
             for outer, name, _, is_public in found
             if not outer or outer[0] not in own
         )
@@ -136,11 +136,11 @@ class Sources:
                 yield f"{path}:{line_of(match.string, match.start())}: '{match[0]}': name what it is (docs/reference/glossary.md)"
 
     def public_api(self) -> list[str]:
-        names = self.swift.get(Path("Sources/Raftoral/PublicNames.swift"), "")
+        names = self.swift.get(Path("Sources/5-Libraries/Raftoral/PublicNames.swift"), "")
         waiting = set(re.findall(r"\bRaftoral\w+\.(\w+)", names))
         lines_by_name: dict[str, set[str]] = {}
         for path, code in self.swift.items():
-            if path.parts[0] != "Sources" or path.parts[1] == "Simulator":
+            if path.parts[0] != "Sources" or path.parts[2] == "Simulator":
                 continue
             for outer, name, text, is_public in declarations(code):
                 top = [*outer, name][0].split(".")[0]
@@ -152,7 +152,7 @@ class Sources:
                 if is_public and not is_coding:
                     line = f"{'.'.join(outer) or name}: {re.sub(r' = Raftoral[A-Za-z.]+$', '', text)}"
                     lines_by_name.setdefault(top, set()).add(line)
-                    if path.parts[1] in PUBLIC_MODULES:
+                    if path.parts[2] in PUBLIC_MODULES:
                         waiting.add(top)
         # A program uses the members of a property's type without naming that type, as in `node.role == .leader`.
         lines: set[str] = set()

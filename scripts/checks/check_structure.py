@@ -50,14 +50,14 @@ def part_mistakes(sources: Sources) -> Iterator[str]:
     visited = set(re.findall(r"visitor\.visit\((\w+), ", "".join(sources.values())))
     for home, declaration in sources.items():
         for listed, part in PART.findall(declaration):
-            feature, fields = home.parts[2], re.findall(r"`(\w+)`", listed)
+            feature, fields = home.parts[3], re.findall(r"`(\w+)`", listed)
             if visited.isdisjoint(re.findall(rf"var (\w+): {part}\b", declaration)):
                 yield f"{home}: no run has {part}: add it to Execution.visitParts"
             if not fields:
                 yield f"{home}: {part} names no fields: end its comment with a line '- State: `field`.'"
                 continue
             for path, text in sources.items():
-                is_foreign = path.parts[1] in MODULES and path.parts[1:3] not in (("Engine", feature), ("Features", feature))
+                is_foreign = path.parts[2] in MODULES and path.parts[2:4] not in (("Engine", feature), ("Features", feature))
                 if is_foreign and any(field in text for field in fields):
                     for line, field in uses(fields, text):
                         yield f"{path}:{line}: '{field}' is the state of {part}: use a member of that part"

@@ -15,7 +15,7 @@ search=(-I "$built/Modules")
 for map in "$built"/*.build/module.modulemap "$PWD"/CSystemShims/*/{,include/}module.modulemap; do
     search+=(-Xcc "-fmodule-map-file=$map")
 done
-for headers in "$PWD"/{CSystemShims,Sources,Sources/Generated}/*/include; do search+=(-Xcc "-I$headers"); done
+for headers in "$PWD"/{CSystemShims,Sources/*}/*/include; do search+=(-Xcc "-I$headers"); done
 
 # A module can link to those before it.
 archives=()
@@ -25,7 +25,7 @@ for folder in Telemetry Model Access Runtime Raftoral; do
     swift symbolgraph-extract -module-name "$module" -target "$triple" "${search[@]}" -output-dir "$scratch/$module" \
         -minimum-access-level public -skip-inherited-docs -emit-extension-block-symbols \
         -experimental-allowed-reexported-modules=RaftoralAccess
-    docc convert Sources/"$folder"/*.docc --additional-symbol-graph-dir "$scratch/$module" \
+    docc convert Sources/*/"$folder"/*.docc --additional-symbol-graph-dir "$scratch/$module" \
         --fallback-display-name "$module" --fallback-bundle-identifier "$module" --output-path "$scratch/$module.doccarchive" \
         --enable-experimental-external-link-support "${archives[@]/#/--dependency=}" --disable-parameters-and-returns-validation
     archives+=("$scratch/$module.doccarchive")

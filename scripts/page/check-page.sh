@@ -11,6 +11,6 @@ protoc --proto_path=proto --include_imports --descriptor_set_out=.build/page/des
 # Another Node.js than Debian's does not look for Debian's modules by itself.
 export NODE_PATH=/usr/share/nodejs
 status=0
-/usr/bin/eslint --no-eslintrc --config scripts/page/eslint.json --format unix Sources/Page/files scripts/page || status=1
+/usr/bin/eslint --no-eslintrc --config scripts/page/eslint.json --format unix Sources/2-Server/Page/files scripts/page || status=1
 node scripts/page/check-types.js || status=1
 exit $status

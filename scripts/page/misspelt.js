@@ -1,7 +1,7 @@
 // The test of check-types.js, which fails unless it finds the mistake in each marked line.
-import { call } from "../../Sources/Page/files/api.js";
-import { send } from "../../Sources/Page/files/dialog.js";
-import { Visit } from "../../Sources/Page/files/visit.js";
+import { call } from "../../Sources/2-Server/Page/files/api.js";
+import { send } from "../../Sources/2-Server/Page/files/dialog.js";
+import { Visit } from "../../Sources/2-Server/Page/files/visit.js";
 
 const execution = { workflowId: "order-7", runID: "" };
 const reason = () => ({ identity: "ada", raeson: "a test" });

@@ -26,7 +26,7 @@ interface RunState {
   subject: Subject;
   description: Description;
   info: RunInfo;
-  history: import("../../Sources/Page/files/steps.js").History;
+  history: import("../../Sources/2-Server/Page/files/steps.js").History;
   /** All events so far are loaded. */
   isWhole: boolean;
   wait?: Wait;

@@ -1,11 +1,11 @@
-// The types that the JSDoc comments of Sources/Page/files name. scripts/page/check-page.sh generates `Services`, and the messages in
+// The types that the JSDoc comments of Sources/2-Server/Page/files name. scripts/page/check-page.sh generates `Services`, and the messages in
 // `Temporal` and `Raftoral`.
 
 type Props = { selector?: never; [name: string]: unknown };
 type Tag = { selector: string; props: Props; children: Child[] };
 type Child = Tag | string | false | null | undefined | Child[];
 /** Begins its polls, and returns what draws it. That gives nothing while the view loads. */
-type View = (visit: import("../../Sources/Page/files/visit.js").Visit) => () => Child;
+type View = (visit: import("../../Sources/2-Server/Page/files/visit.js").Visit) => () => Child;
 type Tone = "open" | "done" | "stuck" | "failed" | "ended" | "message" | "note";
 type Values = Record<string, string>;
 /** 64-bit integers are strings. */
@@ -19,7 +19,7 @@ type Session = Strings<"id" | "token" | "refreshToken" | "name"> & { expiry?: nu
 // MARK: - Calls
 
 type Intersection<Union> = (Union extends unknown ? (one: Union) => void : never) extends (all: infer All) => void ? All : never;
-type Routes = typeof import("../../Sources/Page/files/api.js").SERVICES;
+type Routes = typeof import("../../Sources/2-Server/Page/files/api.js").SERVICES;
 type Methods = Services["temporal.api.workflowservice.v1.WorkflowService"] &
   Intersection<{ [name in keyof Routes]: Pick<Services[name], Routes[name][number] & keyof Services[name]> }[keyof Routes]>;
 /** The request of each method. */

@@ -1140,7 +1140,7 @@ extension RepairPlan: ProtobufMessage {
 }
 
 public struct RepairChange: WireMessage {
-    /// Retried, forgotten, revived, …: see `RepairEffect` in Sources/Features/Repairs.
+    /// Retried, forgotten, revived, …: see `RepairEffect` in Sources/4-Services/Features/Repairs.
     public var effect: String
     /// "Runs again".
     public var title: String

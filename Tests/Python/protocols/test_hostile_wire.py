@@ -1,7 +1,7 @@
 """Peers that mean harm. Whatever they do: the process lives, its memory stays within bounds, and a well-behaved call on
 another connection is answered meanwhile. A metric tells the operator what happened.
 
-The known attacks follow. Limits are those of `wire` in Sources/Base/Limits.swift, and metrics have the prefix `raftoral_`.
+The known attacks follow. Limits are those of `wire` in Sources/1-Foundations/Base/Limits.swift, and metrics have the prefix `raftoral_`.
 
 rapid reset (CVE-2023-44487); floods of SETTINGS, PING, PRIORITY, RST_STREAM, empty DATA
     limits   unproductiveFrameBurstMax, unproductiveFramesPerSecondMax, patienceMilliseconds, abandonedCallMicroseconds

@@ -157,7 +157,7 @@ def test_a_call_ends_at_its_deadline(node):
 
 
 def test_each_file_of_the_page_is_served_as_it_is(node):
-    files = list((REPOSITORY / "Sources/Page/files").iterdir())
+    files = list((REPOSITORY / "Sources/2-Server/Page/files").iterdir())
     for file in [file for file in files if file.suffix in (".html", ".js", ".css", ".svg")]:
         answer = send(node, "GET", f"/page/{file.name}")
         assert answer.body == file.read_bytes() and answer.headers.get_content_maintype() in ("text", "image")

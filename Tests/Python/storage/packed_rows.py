@@ -14,7 +14,7 @@ DISTANCES = {15: 7, 16: 7, 17: 3, 18: 3, **dict.fromkeys(range(20, 25), 8), **di
 
 @functools.cache
 def dictionary():
-    source = (pathlib.Path(__file__).parents[3] / "Sources/Storage/Packing/RowDictionary.swift").read_text()
+    source = (pathlib.Path(__file__).parents[3] / "Sources/1-Foundations/Storage/Packing/RowDictionary.swift").read_text()
     phrases = "".join(re.findall(r'"((?:\\.|[^"\\])*)"', source))
     escapes = {"n": "\n", "0": "\0"}
     text = re.sub(r"\\u\{(\w+)\}|\\(.)", lambda it: chr(int(it[1], 16)) if it[1] else escapes.get(it[2], it[2]), phrases)

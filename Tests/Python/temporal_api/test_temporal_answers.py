@@ -60,9 +60,9 @@ class Source:
 @functools.cache
 def sources():
     folders = ("Engine", "Workflows", "Features", "Router")
-    files = [file for folder in folders for file in (REPOSITORY / "Sources" / folder).rglob("*.swift")]
+    files = [file for folder in folders for file in REPOSITORY.glob(f"Sources/*/{folder}/**/*.swift")]
     # A generated constructor names every field, so only its calls count. A generated setter counts for the event of its line.
-    setters = re.findall(r"(\w+)\(var event\):(.*)", (REPOSITORY / "Sources/Engine/Generated/EventTypes.swift").read_text())
+    setters = re.findall(r"(\w+)\(var event\):(.*)", (REPOSITORY / "Sources/3-StateMachine/Engine/Generated/EventTypes.swift").read_text())
     texts = [file.read_text() for file in files if file.parent.name != "Generated"] + [case + body for case, body in setters]
     return [Source(text) for text in texts]
 

@@ -20,7 +20,7 @@ SOUND = {
         "<!-- part of Examples/Whole.swift -->\n```swift\nrun()\n```\n`whom` is code.\n"
         "A file has 64 MiB<!-- fileByteCount -->. There are 8<!-- fileCountMax --> in the page cache.\n"
     ),
-    "Sources/Base/Limits.swift": (
+    "Sources/1-Foundations/Base/Limits.swift": (
         "public struct LogLimits {\n    public var fileByteCount: UInt64 = 64 << 20\n    public var pauseMilliseconds = 2_000\n"
         "    public var fileCountMax = 8\n}\n"
     ),
@@ -52,10 +52,10 @@ PLANTED = {
     ),
     "a program that differs": ("Examples/Whole.swift", "import Raftoral\n", "", "differs from Examples/Whole.swift"),
     "a part that differs": (f"{PAGES}/manual.md", "\nrun()\n```\n`", "\nwalk()\n```\n`", "Examples/Whole.swift has no such part"),
-    "a limit that has changed": ("Sources/Base/Limits.swift", "64 << 20", "32 << 20", "64 MiB is not fileByteCount"),
-    "a limit that is gone": ("Sources/Base/Limits.swift", "pauseM", "restM", "there is no limit pauseMilliseconds"),
-    "a limit without a figure that is gone": ("Sources/Base/Limits.swift", "fileCountM", "partCountM", "no limit fileCountMax"),
-    "a count that has changed": ("Sources/Base/Limits.swift", "= 8", "= 9", "is not fileCountMax, which is 9"),
+    "a limit that has changed": ("Sources/1-Foundations/Base/Limits.swift", "64 << 20", "32 << 20", "64 MiB is not fileByteCount"),
+    "a limit that is gone": ("Sources/1-Foundations/Base/Limits.swift", "pauseM", "restM", "there is no limit pauseMilliseconds"),
+    "a limit without a figure that is gone": ("Sources/1-Foundations/Base/Limits.swift", "fileCountM", "partCountM", "no limit fileCountMax"),
+    "a count that has changed": ("Sources/1-Foundations/Base/Limits.swift", "= 8", "= 9", "is not fileCountMax, which is 9"),
     "a hidden name without a figure": (f"{PAGES}/manual.md", "8<", "some<", "no number stands before fileCountMax"),
     "a constant that users see": (f"{PAGES}/manual.md", "<!-- fileByteCount -->", " (`fileByteCount`)", "is an internal name"),
     "a retired term on two lines": (f"{PAGES}/manual.md", "the page cache", "the\npage", "manual.md:15: 'the page' is a retired"),

@@ -7,9 +7,9 @@ import pytest
 
 from support.reference_data import REPOSITORY
 
-CLOCK = "Sources/Base/Clock.swift"
+CLOCK = "Sources/1-Foundations/Base/Clock.swift"
 SOUND = {
-    "Sources/Raftoral/PublicNames.swift": "public typealias Clock = RaftoralBase.Clock\n",
+    "Sources/5-Libraries/Raftoral/PublicNames.swift": "public typealias Clock = RaftoralBase.Clock\n",
     CLOCK: "// Time.\npublic struct Clock {\n    public func wait(\n        for time: Int\n    ) {}\n    func tick() {}\n}\n",
     "docs/public-api.txt": "Clock: func wait(for time: Int)\nClock: struct Clock\nClock: typealias Clock\n",
     "scripts/run.sh": "true\n",
@@ -45,11 +45,11 @@ def test_the_type_of_a_public_property_is_public_api(tmp_path):
         (CLOCK, "tick", "letGo", "Clock.swift:6: 'letGo'"),
         (CLOCK, "func tick", "public func tick", "'Clock: func tick()' is new"),
         (CLOCK, "Int", "Double", "'Clock: func wait(for time: Int)' is gone"),
-        ("Sources/Base/Watch.swift", "", "struct Watch {\n    func tick() {}\n}\n", "Watch.swift: no other file uses"),
-        ("Sources/Base/Empty.swift", "", "// Nothing.\n", "Empty.swift: no other file uses"),
+        ("Sources/1-Foundations/Base/Watch.swift", "", "struct Watch {\n    func tick() {}\n}\n", "Watch.swift: no other file uses"),
+        ("Sources/1-Foundations/Base/Empty.swift", "", "// Nothing.\n", "Empty.swift: no other file uses"),
         ("Makefile", "run.sh", "", "run.sh: no other file names"),
         (CLOCK, "tick() {}", 'tick() { print("Mend it.") }', "Clock.swift:6: 'Mend' is a retired term: write 'fix'"),
-        ("Sources/Page/files/run.js", "", '/** A\n tab. */\ntab("Time line");', "run.js:3: 'Time line'"),
+        ("Sources/2-Server/Page/files/run.js", "", '/** A\n tab. */\ntab("Time line");', "run.js:3: 'Time line'"),
     ],
     ids=["long", "word", "name", "new API", "changed API", "unused type", "empty file", "unused script", "message", "web UI"],
 )
@@ -71,6 +71,13 @@ def test_a_mistake_is_named(tmp_path, name, old, new, message):
     ],
 )
 def test_imports_and_calls_follow_the_rules(tmp_path, code, message):
-    files = {"Package.swift": 'let imports: KeyValuePairs = [\n    "Cluster":\n        "Raft",\n]\n', "Sources/Cluster/A.swift": code}
+    files = {"Package.swift": 'let imports: KeyValuePairs = [\n    "2-Server/Cluster":\n        "Raft",\n]\n', "Sources/2-Server/Cluster/A.swift": code}
     status, printed = check(tmp_path, files, "check_imports.py")
     assert status == bool(message) and message in printed
+
+
+def test_no_module_may_import_a_higher_layer(tmp_path):
+    table = 'let imports: KeyValuePairs = [\n    "1-Low/Raft": "Cluster",\n    "2-High/Cluster": "",\n]\n'
+    files = {"Package.swift": table, "Sources/1-Low/Raft/A.swift": "import RaftoralCluster\n"}
+    status, printed = check(tmp_path, files, "check_imports.py")
+    assert status == 1 and "1-Low/Raft may not import Cluster, which is in a higher layer" in printed

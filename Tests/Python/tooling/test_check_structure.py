@@ -31,7 +31,7 @@ PLANTED = {
 
 def check(root, sources):
     for name, text in sources.items():
-        path = root / "Sources" / f"{name}.swift"
+        path = root / "Sources/1-Layer" / f"{name}.swift"
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
     command = [sys.executable, "-B", REPOSITORY / "scripts/checks/check_structure.py", root]

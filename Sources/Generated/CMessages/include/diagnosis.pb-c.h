@@ -701,7 +701,7 @@ struct  Raftoral__RepairChange
 {
   ProtobufCMessage base;
   /*
-   * retried, forgotten, revived, …: see `RepairEffect` in Sources/Features/Repairs
+   * retried, forgotten, revived, …: see `RepairEffect` in Sources/4-Services/Features/Repairs
    */
   char *effect;
   /*

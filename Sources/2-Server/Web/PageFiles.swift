@@ -3,7 +3,7 @@ import RaftoralCluster
 import RaftoralPage
 import RaftoralTransport
 
-/// The files of Sources/Page/files, which are inside the program.
+/// The files of Sources/2-Server/Page/files, which are inside the program.
 struct PageFiles {
     private struct File: Sendable {
         let bytes: [UInt8]

@@ -2,7 +2,7 @@
 import { duration, moment, span, words } from "./format.js";
 import { causes, fieldsText, payloadValue } from "./payloads.js";
 
-/** A Swift workflow names its timers `POSITION-EPOCH/KEY` (Sources/Engine/SwiftRuns/FunctionEvents.swift). */
+/** A Swift workflow names its timers `POSITION-EPOCH/KEY` (Sources/3-StateMachine/Engine/SwiftRuns/FunctionEvents.swift). */
 const SWIFT_TIMER = /^(within\/)?\d+-\d+\/(.+)$/s;
 /** @type {Record<string, Tone>} */
 const ENDS = {

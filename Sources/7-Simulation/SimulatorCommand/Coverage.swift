@@ -48,9 +48,9 @@ struct Coverage {
 
     /// The names in the calls of `reached`, from the sources that this program was built from.
     private static var marks: [String] {
-        let sources = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
+        let sources = URL(fileURLWithPath: #filePath + "/../../..").standardized
         let files = FileManager.default.enumerator(atPath: sources.path)?.compactMap { $0 as? String } ?? []
-        return files.filter { $0.hasSuffix(".swift") && !$0.hasPrefix("Generated") && !$0.hasPrefix("Simulator") }
+        return files.filter { $0.hasSuffix(".swift") && !$0.hasPrefix("Generated") && !$0.hasPrefix("7-Simulation") }
             .flatMap { file -> [String] in
                 let text = (try? String(contentsOf: sources.appendingPathComponent(file), encoding: .utf8)) ?? ""
                 return text.components(separatedBy: "reached(\"").dropFirst().map { String($0.prefix { $0 != "\"" }) }

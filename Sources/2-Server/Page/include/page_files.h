@@ -8,5 +8,5 @@ typedef struct {
     size_t byte_count;
 } raftoral_page_file;
 
-// The files of Sources/Page/files.
+// The files of Sources/2-Server/Page/files.
 const raftoral_page_file *raftoral_page_files(size_t *count);

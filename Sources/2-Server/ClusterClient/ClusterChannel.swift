@@ -99,7 +99,7 @@ public final class ClusterChannel {
     public func close() {
         isClosed = true
         release()
-        for client in clients.values { client.close() }
+        for (_, client) in clients.ordered(by: { "\($0.key)" < "\($1.key)" }) { client.close() }
         clients = [:]
     }
 
@@ -250,7 +250,7 @@ public final class ClusterChannel {
     private func adopt(_ addresses: [HostPort]) {
         set.replace(with: addresses)
         let kept = Set(set.addresses)
-        for (address, client) in clients where !kept.contains(address) {
+        for (address, client) in clients.ordered(by: { "\($0.key)" < "\($1.key)" }) where !kept.contains(address) {
             client.close()
             clients[address] = nil
         }

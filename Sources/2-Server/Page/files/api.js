@@ -1,5 +1,5 @@
 // Calls of the node that served the web UI.
-import { decodeAll } from "./codec.js";
+import { codecOf, codecState } from "./codec.js";
 import { HOME, session, store, storeGrant, token } from "./session.js";
 
 export const Code = { invalid: 3, deadline: 4, notFound: 5, denied: 7, unavailable: 14, unauthenticated: 16 };
@@ -77,6 +77,20 @@ const renewInTurn = () => navigator.locks?.request(HOME, async () => {
   await new Promise((resolve) => setTimeout(resolve, 250));
   await renew();
 }) ?? renew();
+
+/** @param {unknown} answer of the node @param {string | undefined} namespace @param {AbortSignal} [signal] of its view */
+async function decodeAll(answer, namespace, signal) {
+  const server = namespace && codecOf(namespace);
+  if (!server) return;
+  await import("./codec-calls.js").then((calls) => (signal?.aborted ? undefined : calls.decode(answer, server)),
+    () => (codecState.problem = "A script of the web UI did not load. Reload this tab."));
+}
+
+/** @param {unknown} request @param {string} namespace */
+export async function encodeInputs(request, namespace) {
+  const server = codecOf(namespace);
+  if (server) await (await import("./codec-calls.js")).encode(request, server);
+}
 
 /**
  * A call in the name of the person.

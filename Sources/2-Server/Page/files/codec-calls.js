@@ -1,9 +1,7 @@
 // Temporal's protocol for codec servers: POST /decode and /encode, each with a list of payloads in and out.
-import { asCallError } from "./api.js";
 import { codecState, decodings, inputs } from "./codec.js";
 import { clip, plural } from "./format.js";
 import { session, token } from "./session.js";
-import { shared } from "./visit.js";
 
 const CALL_SECONDS = 10;
 /** A view waits this long for its payloads. Later ones appear when they arrive. */
@@ -149,11 +147,11 @@ async function work(entries) {
     } catch (error) {
       const isOfPayload = error instanceof Rejection;
       if (isOfPayload && batch.length > 1 && splitCount++ < SPLIT_COUNT_MAX) waiting.unshift(batch.splice(0, batch.length >> 1), batch);
-      else if (place === visitCount) codecState.problem = asCallError(error).message;
+      else if (place === visitCount) codecState.problem = error instanceof Error ? error.message : String(error);
       if (!isOfPayload) break;
     }
   }
-  shared.draw();
+  codecState.draw();
 }
 
 /** @param {unknown} answer @param {CodecServer} server */

@@ -12,6 +12,8 @@ export const codecState = {
   /** The view has an encrypted payload. */
   hasEncrypted: false,
   retry() {},
+  /** Shows payloads that were decoded late. */
+  draw() {},
 };
 
 const elements = [.../** @type {NodeListOf<HTMLMetaElement>} */ (document.head.querySelectorAll("meta[name=codec]"))];
@@ -42,20 +44,6 @@ export function decoded(payload) {
 export function markAsInput(payload) {
   inputs.add(payload);
   return payload;
-}
-
-/** @param {unknown} answer of the node @param {string | undefined} namespace @param {AbortSignal} [signal] of its view */
-export async function decodeAll(answer, namespace, signal) {
-  const server = namespace && codecOf(namespace);
-  if (!server) return;
-  await import("./codec-calls.js").then((calls) => (signal?.aborted ? undefined : calls.decode(answer, server)),
-    () => (codecState.problem = "A script of the web UI did not load. Reload this tab."));
-}
-
-/** @param {unknown} request @param {string} namespace */
-export async function encodeInputs(request, namespace) {
-  const server = codecOf(namespace);
-  if (server) await (await import("./codec-calls.js")).encode(request, server);
 }
 
 addEventListener("hashchange", () => Object.assign(codecState, { problem: "", hasEncrypted: false }));

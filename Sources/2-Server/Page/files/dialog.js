@@ -1,6 +1,6 @@
 // The dialog in which every action is confirmed. It shows the command line that does the same.
-import { asCallError, call, Code, grpcTarget, randomId } from "./api.js";
-import { codecOf, encodeInputs } from "./codec.js";
+import { asCallError, call, Code, grpcTarget, randomId, encodeInputs } from "./api.js";
+import { codecOf } from "./codec.js";
 import { find, h, render } from "./dom.js";
 import { shellWord } from "./format.js";
 import { button, copyable } from "./parts.js";

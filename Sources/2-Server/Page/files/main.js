@@ -1,5 +1,6 @@
 // Opens the view of the address, polls the verdict, and handles the keys.
 import { asCallError, call, Code, node, post } from "./api.js";
+import { codecState } from "./codec.js";
 import { cluster } from "./cluster.js";
 import { codecNotice } from "./codec-notice.js";
 import { closeDialog, drawDialog, showDialog, toast } from "./dialog.js";
@@ -204,7 +205,7 @@ render(find("#page"), h("main", h("p.loading", "Signing in…")));
 returnFromProvider().then(() => {
   // Ages advance.
   setInterval(() => document.hidden || draw(), 1000);
-  shared.draw = draw;
+  shared.draw = codecState.draw = draw;
   shared.report = (error) => toast(/module/.test(String(error)) ? NOT_LOADED : asCallError(error).message);
   watchSession(restart);
   navigate();

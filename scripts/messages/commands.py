@@ -24,8 +24,7 @@ MEMBERS = {
         "command.collectNeeds(in: namespace, of: engine, at: time, &needs)"
     ),
     "package var expectedTasks: ExpectedTasks": "command.expectedTasks",
-    "package var isStoredAtOnce: Bool": "command.isStoredAtOnce",
-    "package var freesSpace: Bool": "command.freesSpace",
+    "package var traits: CommandTraits": "command.traits",
     "func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult": (
         "try command.apply(in: engine, &change)"
     ),

@@ -48,7 +48,7 @@ extension ExecutionMachine {
             }
             if case .start(let start) = command, rules.recordsCallers { change.principal = start.principal }
             let run = enter(Target(command))
-            if run == nil, isFrozen(Target(command)) || scope.isSpread && strays.isInOtherShard(Target(command)) {
+            if run == nil, isFrozen(Target(command)) || strays.isInOtherShard(Target(command)) {
                 reached("a Swift workflow's command meets a frozen or moved run")
                 throw .moved
             }
@@ -75,7 +75,9 @@ extension ExecutionMachine {
         case .variableCompareAndSwap(let swap): try variables.apply(swap, in: self)
         case .variableDelete(let delete): try variables.apply(delete, in: self)
         case .settings(let settings): try apply(settings, context)
-        default: nil
+        case .start, .checkpoint, .timerStart, .timerFire, .signalWait, .delegation, .end, .ownerChange, .stall,
+            .execution:
+            nil
         }
     }
 
@@ -181,7 +183,7 @@ extension ExecutionMachine {
         -> ExecutionResult
     {
         guard rules.admits(commandOfLevel: command.requiredLevel) else { throw .outdated }
-        if scope.isSpread, strays.isForOtherShard(command) {
+        if strays.isForOtherShard(command) {
             reached("a command names a run that a halving has given away")
             throw .moved
         }

@@ -17,10 +17,7 @@ protocol EngineCommand {
     func collectNeeds(
         in namespace: Namespace, of engine: ExecutionMachine, at milliseconds: Int64, _ needs: inout Needs)
     var expectedTasks: ExpectedTasks { get }
-    /// Whether the state store gets the change without waiting for a full batch.
-    var isStoredAtOnce: Bool { get }
-    /// Whether the command may use the reserve of a full disk.
-    var freesSpace: Bool { get }
+    var traits: CommandTraits { get }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult
 }
@@ -30,8 +27,35 @@ extension EngineCommand {
     func receivers(from run: Execution) -> [RunName] { [] }
     func collectNeeds(in _: Namespace, of _: ExecutionMachine, at _: Int64, _: inout Needs) {}
     var expectedTasks: ExpectedTasks { .none }
-    var isStoredAtOnce: Bool { false }
-    var freesSpace: Bool { false }
+    var traits: CommandTraits { [] }
+}
+
+/// The ways in which a command differs from an ordinary one. A command without traits is refused for a held run, for a run of
+/// another shard, and on a full disk.
+package struct CommandTraits: OptionSet {
+    package let rawValue: UInt16
+
+    package init(rawValue: UInt16) { self.rawValue = rawValue }
+
+    /// The state store gets the change without waiting for a full batch.
+    package static var isStoredAtOnce: Self { Self(rawValue: 1 << 0) }
+    /// The command may use the reserve of a full disk.
+    package static var freesSpace: Self { Self(rawValue: 1 << 1) }
+    /// Clients and workers send it all the time, so its entry takes hand-outs along. It must not have `freesSpace`.
+    package static var isFrequent: Self { Self(rawValue: 1 << 2) }
+    /// It hands out a task that had to wait.
+    package static var servesBacklog: Self { Self(rawValue: 1 << 3) }
+    /// It begins a run, so a shard may refuse it until it has got room from its home.
+    package static var mayAwaitRoom: Self { Self(rawValue: 1 << 4) }
+    /// It reaches `apply` also for a held run and in a closed namespace.
+    static var passesHolds: Self { Self(rawValue: 1 << 5) }
+    /// It reaches an ended run in a closed namespace.
+    static var passesHoldsIfEnded: Self { Self(rawValue: 1 << 6) }
+    /// The home applies it, whichever shard has its run.
+    static var staysAtHome: Self { Self(rawValue: 1 << 7) }
+    package static var changesOwnership: Self { Self(rawValue: 1 << 8) }
+    /// A batch job may apply it to each of its runs.
+    static var isJobStep: Self { Self(rawValue: 1 << 9) }
 }
 
 /// The level and the target have no default, so that no command omits them. These protocols state the common ones.

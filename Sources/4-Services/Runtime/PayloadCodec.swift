@@ -51,7 +51,9 @@ extension RunExecution {
                 end.next?.input = input
                 end.result = try end.result.map(codec.stored)
                 return .end(end)
-            default: return command
+            case .start, .timerStart, .timerFire, .signalWait, .ownerChange, .stall, .variablePut,
+                .variableCompareAndSwap, .variableDelete, .settings, .execution:
+                return command
             }
         } catch {
             stall(.codec, " cannot encode a value: \(describe(error))")

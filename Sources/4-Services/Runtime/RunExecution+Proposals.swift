@@ -97,7 +97,9 @@ extension Command {
         case .timerStart(let timer): timer.position
         case .signalWait(let wait): wait.position
         case .delegation(let delegation): delegation.withdraws ? nil : delegation.position
-        default: nil
+        case .start, .timerFire, .end, .ownerChange, .stall, .variablePut, .variableCompareAndSwap, .variableDelete,
+            .settings, .execution:
+            nil
         }
     }
 }

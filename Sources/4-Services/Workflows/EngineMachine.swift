@@ -117,7 +117,7 @@ package final class EngineMachine: StateMachine {
             awaitsFetch = true
             return false
         }
-        if case .execution(let command, _, _, _) = content, command.changesOwnership {
+        if case .execution(let command, _, _, _) = content, command.traits.contains(.changesOwnership) {
             defer { turn = .closed }
             guard turn == .empty else { return false }
         } else {
@@ -182,7 +182,7 @@ package final class EngineMachine: StateMachine {
             admission?.observe(command, in: namespace)
             for place in offers.indices where offers[place].run > 0 { admission?.noteBacklog() }
             collect(&more)
-            if command.isStoredAtOnce { hasUrgentChange = true }
+            if command.traits.contains(.isStoredAtOnce) { hasUrgentChange = true }
         }
     }
 

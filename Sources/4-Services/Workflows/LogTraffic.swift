@@ -1,3 +1,4 @@
+import RaftoralEngine
 import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralMessages
@@ -8,12 +9,9 @@ extension Admission {
     func observe(_ command: ExecutionCommand, in namespace: String) {
         guard namespace.isEmpty else { return noteActivity(of: namespace) }
         // The leader's own commands name no namespace either, whichever run they are for.
-        switch command {
-        case .startWorkflowTask, .startActivity: noteBacklog()
-        case .start, .signal, .update, .completeWorkflowTask, .endActivity, .heartbeat:
-            noteActivity(of: defaultNamespace)
-        default: break
-        }
+        let traits = command.traits
+        if traits.contains(.servesBacklog) { noteBacklog() }
+        if traits.contains(.isFrequent) { noteActivity(of: defaultNamespace) }
     }
 
     func observe(_ command: Command) {

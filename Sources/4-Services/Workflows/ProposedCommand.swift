@@ -25,13 +25,9 @@ final class ProposedCommand {
 
     init(_ content: Content?) { self.content = content }
 
-    /// Only the frequent commands take hand-outs along. None of them may use the reserve of a full disk.
     var takesHandOuts: Bool {
         guard onOutcome == nil, case .execution(let command, _, _, _)? = content else { return false }
-        switch command {
-        case .start, .signal, .update, .completeWorkflowTask, .endActivity, .heartbeat: return true
-        default: return false
-        }
+        return command.traits.contains(.isFrequent)
     }
 
     /// Adds offers that name waiting tasks, and returns the new payload. Precondition: `takesHandOuts`.
@@ -115,7 +111,9 @@ extension Command {
         switch self {
         case .checkpoint: true
         case .variablePut(let put): !put.key.hasNUL && !put.requestID.hasNUL
-        default: false
+        case .start, .timerStart, .timerFire, .signalWait, .delegation, .end, .ownerChange, .stall,
+            .variableCompareAndSwap, .variableDelete, .settings, .execution:
+            false
         }
     }
 }

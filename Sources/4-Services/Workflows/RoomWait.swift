@@ -23,13 +23,3 @@ enum RoomWait {
         }
     }
 }
-
-extension ExecutionCommand {
-    var mayAwaitRoom: Bool {
-        switch self {
-        case .start, .startStandaloneActivity, .startStandaloneOperation: true
-        case .reset(let reset): reset.pieceByteCount == 0
-        default: false
-        }
-    }
-}

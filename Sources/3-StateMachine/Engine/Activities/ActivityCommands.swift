@@ -2,6 +2,7 @@ import RaftoralEngineMessages
 
 extension ExecutionCommand.StartActivity: AnyLevelCommand {
     var runTarget: Target { .own(run) }
+    var traits: CommandTraits { .servesBacklog }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.handOuts.handOut(engine.task(run), requestID, &change) { run, change throws(ExecutionRejection) in
@@ -23,6 +24,7 @@ extension ExecutionCommand.ReturnActivity: AnyLevelCommand {
 
 extension ExecutionCommand.EndActivity: AnyLevelCommand {
     var runTarget: Target { Target(target) }
+    var traits: CommandTraits { .isFrequent }
     var expectedTasks: ExpectedTasks { target.token.map { .nextWorkflowTask(of: $0.run) } ?? .none }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -35,6 +37,7 @@ extension ExecutionCommand.EndActivity: AnyLevelCommand {
 
 extension ExecutionCommand.Heartbeat: AnyLevelCommand {
     var runTarget: Target { Target(target) }
+    var traits: CommandTraits { .isFrequent }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.activityRun(target, hasEnded: false, &change)

@@ -28,6 +28,7 @@ protocol ControlCommand: AnyLevelCommand {
 
 extension ControlCommand {
     var runTarget: Target { Target(control.names.activityID, of: control.names.run) }
+    var traits: CommandTraits { .isJobStep }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let (execution, activityID, _) = control.names

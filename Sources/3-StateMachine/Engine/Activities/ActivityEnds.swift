@@ -60,6 +60,7 @@ extension StandaloneActivityRun {
 
 extension ExecutionCommand.CancelStandaloneActivity: RulesLevelCommand {
     var runTarget: Target { .standalone(.activity, id: request.activityID, runID: request.runID) }
+    var traits: CommandTraits { .isJobStep }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.find(.activity, id: request.activityID, runID: request.runID)
@@ -87,7 +88,7 @@ extension ExecutionCommand.CancelStandaloneActivity: RulesLevelCommand {
 
 extension ExecutionCommand.TerminateStandaloneActivity: RulesLevelCommand {
     var runTarget: Target { .standalone(.activity, id: request.activityID, runID: request.runID) }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { [.isJobStep, .freesSpace] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.find(.activity, id: request.activityID, runID: request.runID)
@@ -103,8 +104,7 @@ extension ExecutionCommand.TerminateStandaloneActivity: RulesLevelCommand {
 
 extension ExecutionCommand.DeleteStandaloneActivity: RulesLevelCommand {
     var runTarget: Target { .standalone(.activity, id: request.activityID, runID: request.runID) }
-    var isStoredAtOnce: Bool { true }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { [.isJobStep, .isStoredAtOnce, .freesSpace] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.find(.activity, id: request.activityID, runID: request.runID)

@@ -111,6 +111,7 @@ extension Validation {
 
 extension ExecutionCommand.StartStandaloneActivity: RulesLevelCommand {
     var runTarget: Target { .standalone(.activity, id: request.activityID, runID: "") }
+    var traits: CommandTraits { .mayAwaitRoom }
     var expectedTasks: ExpectedTasks {
         guard request.startDelay.milliseconds == 0 else { return .none }
         return .firstTask(.activity, id: request.activityID, queue: request.taskQueue.name)

@@ -17,13 +17,7 @@ extension ExecutionCommand.BatchStep {
     var subject: ExecutionCommand? { commands.first.flatMap(Self.command) }
 
     fileprivate static func command(_ bytes: [UInt8]) -> ExecutionCommand? {
-        let command = try? ExecutionCommand(stored: bytes)
-        return switch command {
-        case .terminate, .cancel, .signal, .delete, .reset, .unpauseActivity, .resetActivity, .activityOptions: command
-        case .cancelStandaloneActivity, .terminateStandaloneActivity, .deleteStandaloneActivity: command
-        case .runOptions, .pauseActivity: command
-        default: nil
-        }
+        (try? ExecutionCommand(stored: bytes)).flatMap { $0.traits.contains(.isJobStep) ? $0 : nil }
     }
 }
 
@@ -61,6 +55,8 @@ extension ExecutionRejection {
 
 extension ExecutionCommand.BatchStep: AnyLevelCommand {
     var runTarget: Target { subject?.runTarget ?? .none }
+    /// A job asks about holds itself, and waits.
+    var traits: CommandTraits { .passesHolds }
     func receivers(from run: Execution) -> [RunName] { subject?.receivers(from: run) ?? [] }
 
     func collectNeeds(
@@ -114,11 +110,11 @@ extension ExecutionCommand.BatchStep: AnyLevelCommand {
 }
 
 extension ExecutionCommand.StartBatch: RulesLevelCommand, RunlessCommand {
-    var freesSpace: Bool {
+    var traits: CommandTraits {
         switch request.operation {
         case .deletionOperation?, .terminationOperation?, .deleteActivitiesOperation?, .terminateActivitiesOperation?:
-            true
-        default: false
+            .freesSpace
+        default: []
         }
     }
 
@@ -128,7 +124,7 @@ extension ExecutionCommand.StartBatch: RulesLevelCommand, RunlessCommand {
 }
 
 extension ExecutionCommand.EndBatch: AnyLevelCommand, RunlessCommand {
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { .freesSpace }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.applyToComponent(.endBatch(self), change)

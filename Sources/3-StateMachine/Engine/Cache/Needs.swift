@@ -124,7 +124,9 @@ extension ExecutionMachine {
         case .end: run.outbox.receiversOfEnd
         case .delegation(let child) where !child.workflowID.isEmpty:
             [.newest(run.state.namespace, UTF8Key(child.workflowID))]
-        default: []
+        case .start, .checkpoint, .timerStart, .timerFire, .signalWait, .delegation, .ownerChange, .stall, .variablePut,
+            .variableCompareAndSwap, .variableDelete, .settings, .execution:
+            []
         }
     }
 }

@@ -208,6 +208,7 @@ extension VersionPart {
 
 extension ExecutionCommand.RunOptions: RulesLevelCommand {
     var runTarget: Target { Target(request.workflowExecution, orNewestOf: firstRunID) }
+    var traits: CommandTraits { .isJobStep }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.running(request.workflowExecution, orNewestOf: firstRunID)

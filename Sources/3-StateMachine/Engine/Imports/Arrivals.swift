@@ -40,6 +40,7 @@ extension ExecutionCommand {
 
 extension ExecutionCommand.ImportRun: TransferCommand {
     var runTarget: Target { Target(execution) }
+    var traits: CommandTraits { .passesHolds }
 
     func collectNeeds(
         in namespace: Namespace, of engine: ExecutionMachine, at milliseconds: Int64, _ needs: inout Needs

@@ -27,7 +27,7 @@ extension ExecutionCommand.MarkRun: TransferCommand {
     private static let problemByteCountMax = 1_000
 
     var runTarget: Target { Target(execution) }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { [.passesHolds, .freesSpace] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let (journal, run) = (try engine.imports.current(epoch), try engine.find(execution))
@@ -48,6 +48,7 @@ extension ExecutionCommand.MarkRun: TransferCommand {
 
 extension ExecutionCommand.HoldRun: TransferCommand {
     var runTarget: Target { Target(execution) }
+    var traits: CommandTraits { .passesHolds }
     func receivers(from run: Execution) -> [RunName] { [.index(run.localParent)] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -86,6 +87,7 @@ extension ExecutionCommand.HoldRun: TransferCommand {
 
 extension ExecutionCommand.ReleaseRun: TransferCommand {
     var runTarget: Target { Target(execution) }
+    var traits: CommandTraits { .passesHolds }
 
     func receivers(from run: Execution) -> [RunName] {
         let messages = (run.hold.adoptions + run.outbox.messages).compactMap(\.content)
@@ -137,7 +139,7 @@ extension ExecutionCommand.ReleaseRun: TransferCommand {
 
 extension ExecutionCommand.DiscardRun: TransferCommand {
     var runTarget: Target { Target(execution) }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { [.passesHolds, .freesSpace] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard let run = try? engine.find(execution), !run.state.isDeleted else { return .done }

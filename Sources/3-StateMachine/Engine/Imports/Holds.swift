@@ -106,14 +106,12 @@ extension ExecutionMachine {
     }
 
     func requireAvailability(for command: ExecutionCommand) throws(ExecutionRejection) {
-        switch command {
-        case .importRun, .markRun, .holdRun, .releaseRun, .discardRun: return
-        // Jobs and schedules ask for themselves, and wait. The count of a new limit has to pass each run.
-        case .batchStep, .advanceSchedule, .importSchedule, .admit: return
-        // An ended run may be in the way of an import, by its id or by a quota.
-        case .delete where command.runTarget.name(in: scope.number).flatMap(lookUp)?.isRunning == false: return
-        default: if let reason = obstacle(to: command.runTarget) { throw .unavailable(reason) }
+        let (traits, target) = (command.traits, command.runTarget)
+        if traits.contains(.passesHolds) { return }
+        if traits.contains(.passesHoldsIfEnded), target.name(in: scope.number).flatMap(lookUp)?.isRunning == false {
+            return
         }
+        if let reason = obstacle(to: target) { throw .unavailable(reason) }
     }
 }
 

@@ -121,7 +121,7 @@ struct Imports {
 }
 
 extension ExecutionCommand.BeginImport: TransferCommand, RunlessCommand {
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { .freesSpace }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard engine.scope.isHome == (home == nil) else { throw .moved }
@@ -147,7 +147,7 @@ extension ExecutionCommand.BeginImport: TransferCommand, RunlessCommand {
 }
 
 extension ExecutionCommand.UpdateImport: TransferCommand, RunlessCommand {
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { .freesSpace }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         var journal = try engine.imports.current(epoch)

@@ -46,7 +46,7 @@ extension ExecutionCommand.AnswerMessages: EngineCommand {
     static var requiredLevel: UInt32 { Version.correctionsLevel }
     var runTarget: Target { run == 0 ? .none : .own(run) }
     var expectedTasks: ExpectedTasks { run == 0 ? .none : .nextWorkflowTask(of: run) }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { .freesSpace }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard run > 0 else {
@@ -70,7 +70,7 @@ extension ExecutionCommand.AnswerMessages: EngineCommand {
 
 extension ExecutionCommand.ForgetAnswers: GroupCommand {
     static var requiredLevel: UInt32 { Version.correctionsLevel }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { .freesSpace }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         // A sender that is refused reaches the time of this entry, which must let it pass.

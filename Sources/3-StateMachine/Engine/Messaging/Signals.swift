@@ -130,6 +130,7 @@ extension ExecutionState {
 
 extension ExecutionCommand.Signal: AnyLevelCommand {
     var runTarget: Target { Target(request.workflowExecution) }
+    var traits: CommandTraits { [.isFrequent, .isJobStep] }
     var expectedTasks: ExpectedTasks { .workflowTask(of: request.workflowExecution) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {

@@ -12,7 +12,7 @@ extension ExecutionCommand.RegisterNamespace: RulesLevelCommand, GroupCommand {
 }
 
 extension ExecutionCommand.UpdateNamespace: RulesLevelCommand, RunlessCommand {
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { .freesSpace }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         if change.rules.checksUpdatedNamespace, !id.isEmpty, id != engine.scope.record.id {
@@ -33,8 +33,7 @@ extension ExecutionCommand.SearchAttributes: AnyLevelCommand, RunlessCommand {
 }
 
 extension ExecutionCommand.DeleteNamespace: AnyLevelCommand, RunlessCommand {
-    var isStoredAtOnce: Bool { true }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { [.isStoredAtOnce, .freesSpace] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard engine.scope !== engine.namespaces.standard else { throw .undeletableDefault }

@@ -3,7 +3,7 @@ import RaftoralEngineMessages
 
 extension ExecutionCommand.LimitNamespace: RunlessCommand {
     static var requiredLevel: UInt32 { Version.correctionsLevel }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { .freesSpace }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try Validation.refuse(for: NamespaceLimit.problem(in: limits))

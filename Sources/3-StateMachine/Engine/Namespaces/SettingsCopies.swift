@@ -115,7 +115,7 @@ extension DeploymentRecord {
 extension ExecutionCommand.CopySettings: RunlessCommand {
     static var requiredLevel: UInt32 { Version.correctionsLevel }
     /// It may bring a shorter retention.
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { .freesSpace }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let shard = engine.scope

@@ -116,6 +116,7 @@ extension Execution {
 
 extension ExecutionCommand.StartStandaloneOperation: RulesLevelCommand {
     var runTarget: Target { .standalone(.operation, id: request.operationID, runID: "") }
+    var traits: CommandTraits { .mayAwaitRoom }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         if let last = engine.lookUp(.operation, id: request.operationID), try request.gets(last) {
@@ -170,7 +171,7 @@ extension ExecutionCommand.CancelStandaloneOperation: RulesLevelCommand {
 
 extension ExecutionCommand.TerminateStandaloneOperation: RulesLevelCommand {
     var runTarget: Target { .standalone(.operation, id: request.operationID, runID: request.runID) }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { .freesSpace }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.find(.operation, id: request.operationID, runID: request.runID)
@@ -186,8 +187,7 @@ extension ExecutionCommand.TerminateStandaloneOperation: RulesLevelCommand {
 
 extension ExecutionCommand.DeleteStandaloneOperation: RulesLevelCommand {
     var runTarget: Target { .standalone(.operation, id: request.operationID, runID: request.runID) }
-    var isStoredAtOnce: Bool { true }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { [.isStoredAtOnce, .freesSpace] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         engine.update(try engine.find(.operation, id: request.operationID, runID: request.runID), &change) {

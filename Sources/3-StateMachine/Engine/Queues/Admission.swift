@@ -229,6 +229,8 @@ extension Execution {
 
 extension ExecutionCommand.Admit: AnyLevelCommand {
     var runTarget: Target { .own(run) }
+    /// The count of a new limit has to pass each run.
+    var traits: CommandTraits { .passesHolds }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.update(engine.task(run), &change) { run, change throws(ExecutionRejection) in

@@ -121,7 +121,7 @@ extension ExecutionRejection {
 
 extension ExecutionCommand.Allot: RunlessCommand {
     static var requiredLevel: UInt32 { Version.correctionsLevel }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { .freesSpace }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let namespace = engine.scope

@@ -3,6 +3,8 @@ import RaftoralEngineMessages
 
 extension ExecutionCommand.Reset: AnyLevelCommand {
     var runTarget: Target { .workflow(id: request.workflowExecution?.workflowID ?? "", runID: "") }
+    /// A second attempt would lack the pieces.
+    var traits: CommandTraits { pieceByteCount == 0 ? [.isJobStep, .mayAwaitRoom] : .isJobStep }
 
     func collectNeeds(
         in namespace: Namespace, of engine: ExecutionMachine, at milliseconds: Int64, _ needs: inout Needs

@@ -3,8 +3,7 @@ import RaftoralEngineMessages
 
 extension ExecutionCommand.RaiseLevel: GroupCommand {
     static let requiredLevel = Rules.anyLevel
-    var isStoredAtOnce: Bool { true }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { [.isStoredAtOnce, .freesSpace] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let readStore = engine.rules.readsStore

@@ -2,6 +2,7 @@ import RaftoralEngineMessages
 
 extension ExecutionCommand.Start: AnyLevelCommand {
     var runTarget: Target { .workflow(id: request.workflowID, runID: "") }
+    var traits: CommandTraits { [.isFrequent, .mayAwaitRoom] }
     var expectedTasks: ExpectedTasks {
         if request.requestEagerExecution { return .none }
         return .firstTask(.workflow, id: request.workflowID, queue: request.taskQueue.name)
@@ -14,6 +15,7 @@ extension ExecutionCommand.Start: AnyLevelCommand {
 
 extension ExecutionCommand.Cancel: AnyLevelCommand {
     var runTarget: Target { Target(request.workflowExecution, orNewestOf: request.firstExecutionRunID) }
+    var traits: CommandTraits { .isJobStep }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.find(request.workflowExecution, orNewestOf: request.firstExecutionRunID)
@@ -24,7 +26,7 @@ extension ExecutionCommand.Cancel: AnyLevelCommand {
 
 extension ExecutionCommand.Terminate: AnyLevelCommand {
     var runTarget: Target { Target(request.workflowExecution, orNewestOf: request.firstExecutionRunID) }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { [.isJobStep, .freesSpace] }
     func receivers(from run: Execution) -> [RunName] { run.outbox.receiversOfEnd }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -36,7 +38,7 @@ extension ExecutionCommand.Terminate: AnyLevelCommand {
 extension ExecutionCommand.Advance: AnyLevelCommand {
     var runTarget: Target { .own(run) }
     /// Without a run, the command only brings the time by which runs expire.
-    var freesSpace: Bool { run == 0 }
+    var traits: CommandTraits { run == 0 ? .freesSpace : [] }
     var expectedTasks: ExpectedTasks { .nextWorkflowTask(of: run) }
     func receivers(from run: Execution) -> [RunName] {
         run.outbox.receivers(of: run.outbox.messages.lazy.compactMap(\.content))
@@ -52,8 +54,8 @@ extension ExecutionCommand.Advance: AnyLevelCommand {
 
 extension ExecutionCommand.Delete: RulesLevelCommand {
     var runTarget: Target { Target(execution) }
-    var isStoredAtOnce: Bool { true }
-    var freesSpace: Bool { true }
+    /// An ended run may be in the way of an import, by its id or by a quota.
+    var traits: CommandTraits { [.passesHoldsIfEnded, .isJobStep, .isStoredAtOnce, .freesSpace] }
     func receivers(from run: Execution) -> [RunName] { run.outbox.receiversOfEnd }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {

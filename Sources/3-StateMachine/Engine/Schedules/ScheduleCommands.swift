@@ -2,30 +2,33 @@ import RaftoralBase
 import RaftoralEngineMessages
 
 extension ExecutionCommand.CreateSchedule: SchedulerCommand, RunlessCommand {
-    var command: ExecutionCommand { .createSchedule(self) }
+    var command: ScheduleChange { .createSchedule(self) }
 }
 
 extension ExecutionCommand.UpdateSchedule: SchedulerCommand, RunlessCommand {
-    var command: ExecutionCommand { .updateSchedule(self) }
+    var command: ScheduleChange { .updateSchedule(self) }
 }
 
 extension ExecutionCommand.PatchSchedule: SchedulerCommand, RunlessCommand {
-    var command: ExecutionCommand { .patchSchedule(self) }
+    var command: ScheduleChange { .patchSchedule(self) }
 }
 
 extension ExecutionCommand.DeleteSchedule: SchedulerCommand, RunlessCommand {
-    var command: ExecutionCommand { .deleteSchedule(self) }
-    var freesSpace: Bool { true }
+    var command: ScheduleChange { .deleteSchedule(self) }
+    var traits: CommandTraits { .freesSpace }
 }
 
 extension ExecutionCommand.AdvanceSchedule: SchedulerCommand {
-    var command: ExecutionCommand { .advanceSchedule(self) }
+    var command: ScheduleChange { .advanceSchedule(self) }
+    /// A schedule asks about holds itself, and waits.
+    var traits: CommandTraits { [.passesHolds, .staysAtHome] }
     var runTarget: Target { workflowID.isEmpty ? .none : .workflow(id: workflowID, runID: "") }
 }
 
 extension ExecutionCommand.ImportSchedule: SchedulerCommand {
     static var requiredLevel: UInt32 { Version.correctionsLevel }
-    var command: ExecutionCommand { .importSchedule(self) }
+    var command: ScheduleChange { .importSchedule(self) }
+    var traits: CommandTraits { [.passesHolds, .staysAtHome] }
     var runTarget: Target {
         guard let running else { return .none }
         return .workflow(id: running.workflowID, runID: "")
@@ -33,5 +36,5 @@ extension ExecutionCommand.ImportSchedule: SchedulerCommand {
 }
 
 extension ExecutionCommand.TimeZone: SchedulerCommand, GroupCommand {
-    var command: ExecutionCommand { .timeZone(self) }
+    var command: ScheduleChange { .timeZone(self) }
 }

@@ -6,7 +6,7 @@ import RaftoralTemporalMessages
 package protocol Scheduler: AnyObject {
     /// - Parameter perform: applies a start, a cancellation or a termination of the workflow that the command names.
     func apply(
-        _ command: ExecutionCommand, _ entry: ScheduleEntry, in engine: ExecutionMachine,
+        _ command: ScheduleChange, _ entry: ScheduleEntry, in engine: ExecutionMachine,
         perform: (ExecutionCommand) -> ExecutionResult
     ) throws(ExecutionRejection)
     /// The run has ended, and no other one continues it.
@@ -18,6 +18,16 @@ package protocol Scheduler: AnyObject {
     func didDelete(_ namespace: Namespace)
 }
 
+package enum ScheduleChange {
+    case createSchedule(ExecutionCommand.CreateSchedule)
+    case updateSchedule(ExecutionCommand.UpdateSchedule)
+    case patchSchedule(ExecutionCommand.PatchSchedule)
+    case deleteSchedule(ExecutionCommand.DeleteSchedule)
+    case advanceSchedule(ExecutionCommand.AdvanceSchedule)
+    case importSchedule(ExecutionCommand.ImportSchedule)
+    case timeZone(ExecutionCommand.TimeZone)
+}
+
 package struct ScheduleEntry {
     package let index: LogIndex
     package let milliseconds: Int64
@@ -26,7 +36,7 @@ package struct ScheduleEntry {
 
 /// A command that the `Scheduler` applies.
 protocol SchedulerCommand: RulesLevelCommand {
-    var command: ExecutionCommand { get }
+    var command: ScheduleChange { get }
 }
 
 extension SchedulerCommand {

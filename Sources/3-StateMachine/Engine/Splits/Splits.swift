@@ -4,8 +4,7 @@ import RaftoralEngineMessages
 // A split moves shards, or their upper halves, to a new group, which begins with a copy of this state. docs/internals/architecture.md has the steps.
 extension ExecutionCommand.Split: GroupCommand {
     static var requiredLevel: UInt32 { Version.correctionsLevel }
-    var isStoredAtOnce: Bool { true }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { [.changesOwnership, .isStoredAtOnce, .freesSpace] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard engine.splits.takes(plan: plan) else {
@@ -30,8 +29,7 @@ extension ExecutionCommand.Split: GroupCommand {
 
 extension ExecutionCommand.EndSplit: GroupCommand {
     static var requiredLevel: UInt32 { Version.correctionsLevel }
-    var isStoredAtOnce: Bool { true }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { [.changesOwnership, .isStoredAtOnce, .freesSpace] }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         var record = SplitRecord(plan: plan)
@@ -193,15 +191,6 @@ struct Splits {
         if let source = split.source { engine.origins.append(source) }
         thaw()
         halve(split, &change)
-    }
-}
-
-extension ExecutionCommand {
-    package var changesOwnership: Bool {
-        switch self {
-        case .split, .endSplit: true
-        default: false
-        }
     }
 }
 

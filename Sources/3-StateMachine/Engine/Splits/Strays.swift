@@ -4,7 +4,7 @@ import RaftoralEngineMessages
 // A halving leaves each side with the runs of the other. Nothing finds these strays, so they never change again.
 extension ExecutionCommand.DropStrays: RunlessCommand {
     static var requiredLevel: UInt32 { Version.correctionsLevel }
-    var freesSpace: Bool { true }
+    var traits: CommandTraits { .freesSpace }
 
     func collectNeeds(in _: Namespace, of engine: ExecutionMachine, at milliseconds: Int64, _ needs: inout Needs) {
         for run in countedRuns { engine.need(.index(run), at: milliseconds, &needs) }
@@ -41,11 +41,7 @@ struct Strays {
 
     /// Whether the command names a run of another shard. An index or a run id alone cannot tell, and finds no stray.
     func isForOtherShard(_ command: ExecutionCommand) -> Bool {
-        switch command {
-        // A schedule stays at home, wherever its runs are.
-        case .advanceSchedule, .importSchedule: false
-        default: isInOtherShard(command.runTarget)
-        }
+        engine.scope.isSpread && !command.traits.contains(.staysAtHome) && isInOtherShard(command.runTarget)
     }
 
     func isInOtherShard(_ target: Target) -> Bool {

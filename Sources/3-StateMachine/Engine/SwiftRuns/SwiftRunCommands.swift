@@ -17,7 +17,7 @@ extension ExecutionCommand.ReportTrouble: AnyLevelCommand {
 }
 
 extension ExecutionCommand.AdoptFunctions: AnyLevelCommand, RunlessCommand {
-    var isStoredAtOnce: Bool { true }
+    var traits: CommandTraits { .isStoredAtOnce }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         engine.convertRuns(self, &change)

@@ -438,6 +438,7 @@ extension ExecutionState {
 
 extension ExecutionCommand.Update: AnyLevelCommand {
     var runTarget: Target { Target(request.workflowExecution) }
+    var traits: CommandTraits { .isFrequent }
     var expectedTasks: ExpectedTasks { .workflowTask(of: request.workflowExecution) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {

@@ -2,6 +2,7 @@ import RaftoralEngineMessages
 
 extension ExecutionCommand.StartWorkflowTask: AnyLevelCommand {
     var runTarget: Target { .own(run) }
+    var traits: CommandTraits { .servesBacklog }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.handOuts.handOut(engine.task(run), requestID, &change) { run, change throws(ExecutionRejection) in
@@ -33,6 +34,7 @@ extension ExecutionCommand.ReclaimTask: AnyLevelCommand {
 
 extension ExecutionCommand.CompleteWorkflowTask: AnyLevelCommand {
     var runTarget: Target { .task(token.run, hash: token.workflowHash) }
+    var traits: CommandTraits { .isFrequent }
     var expectedTasks: ExpectedTasks { .activities(of: token.run, commands: request.commands) }
 
     func receivers(from run: Execution) -> [RunName] {

@@ -8,7 +8,7 @@ extension Schedules: Scheduler {
     private static let zoneCountMax = 2_000
 
     package func apply(
-        _ command: ExecutionCommand, _ entry: ScheduleEntry, in engine: ExecutionMachine,
+        _ command: ScheduleChange, _ entry: ScheduleEntry, in engine: ExecutionMachine,
         perform: (ExecutionCommand) -> ExecutionResult
     ) throws(ExecutionRejection) {
         switch command {
@@ -26,7 +26,6 @@ extension Schedules: Scheduler {
         case .deleteSchedule(let deletion): remove(try find(deletion.scheduleID, entry))
         case .advanceSchedule(let advance): try apply(advance, entry, engine, perform)
         case .timeZone(let zone): try learn(zone.rules, at: entry.milliseconds, engine)
-        default: throw .invalid("it is no command for schedules")
         }
     }
 

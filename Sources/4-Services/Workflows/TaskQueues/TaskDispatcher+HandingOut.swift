@@ -81,7 +81,7 @@ extension TaskDispatcher {
         _ command: ExecutionCommand, in namespace: String = "", by principal: [UInt8] = [],
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
-        guard command.mayAwaitRoom, engine.namespaces[namespace]?.isSpread == true else {
+        guard command.traits.contains(.mayAwaitRoom), engine.namespaces[namespace]?.isSpread == true else {
             return proposeOnce(command, in: namespace, by: principal, completion: completion)
         }
         RoomWait.propose(on: node, while: .refused(.awaitsRoom), completion: completion) { [self] in

@@ -89,20 +89,32 @@ extension PendingActivity: Pending {
     public var byteCount: Int { 400 + lastFailure.count + heartbeatDetails.count + Int(optionByteCount) }
 }
 
-extension ExecutionState {
-    /// Rebuilds the activities of a reset from an event before its point.
-    mutating func replayActivities(_ attributes: EventAttributes, id: Int64, now: Int64) {
-        switch attributes {
+extension ActivityPart {
+    func replay(_ past: PastEvent) {
+        switch past.attributes {
         case .activityTaskScheduledEventAttributes(let scheduled):
-            activities.append(
+            run.state.activities.append(
                 PendingActivity(
-                    scheduledEventID: id, attributes: scheduled.command, attempt: 1, scheduledMilliseconds: now,
-                    attemptMilliseconds: now))
+                    scheduledEventID: past.id, attributes: scheduled.command, attempt: 1,
+                    scheduledMilliseconds: past.change.now,
+                    attemptMilliseconds: past.change.now))
         case .activityTaskCancelRequestedEventAttributes(let cancel):
-            for index in activities.indices where activities[index].scheduledEventID == cancel.scheduledEventID {
-                activities[index].cancelRequestedEventID = id
+            for index in run.state.activities.indices
+            where run.state.activities[index].scheduledEventID == cancel.scheduledEventID {
+                run.state.activities[index].cancelRequestedEventID = past.id
             }
-        default: if let ended = attributes.endedActivity { activities.removeAll { $0.scheduledEventID == ended } }
+        default:
+            if let ended = past.attributes.endedActivity {
+                run.state.activities.removeAll { $0.scheduledEventID == ended }
+            }
         }
     }
+
+    func pass(toReset next: ResetRun, _: borrowing Change) {
+        if let repair = next.resumed { pass(toRepair: &next.state, repair, before: next.pointID) }
+    }
+
+    func obstacle(to _: Move) -> Move.Obstacle? { open.contains(where: \.isStarted) ? .taskAtWorker : nil }
+
+    func pass(toSuccessor _: Successor, _: borrowing Change) {}
 }

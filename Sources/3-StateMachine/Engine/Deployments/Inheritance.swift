@@ -39,14 +39,42 @@ extension VersionPart {
         return next
     }
 
-    func pass(
-        toSuccessor next: inout ExecutionState, _ initiator: Temporal.ContinueAsNewInitiator,
-        _ asked: Temporal.ContinueAsNewVersioningBehavior = .unspecified
-    ) {
-        next.versioning = inheritedVersioning(forSuccessorOn: next.request.taskQueue.name, initiator, asked)
+    func begin(with versioning: RunVersioning?) { run.state.versioning = versioning }
+
+    func replay(_ past: PastEvent) {
+        var new = run.state.versioning ?? RunVersioning()
+        switch past.attributes {
+        case .workflowExecutionStartedEventAttributes(let start):
+            new.forced = Temporal.VersioningOverride(start.versioningOverride)
+            let pin = WorkerVersion(try? Temporal.WorkerDeploymentVersion(decoding: start.inheritedPinnedVersion))
+            let info = try? Temporal.InheritedAutoUpgradeInfo(decoding: start.inheritedAutoUpgradeInfo)
+            new.version = (pin.isUnversioned ? WorkerVersion(info?.sourceDeploymentVersion) : pin).text
+            new.isInherited = !new.version.isEmpty
+            new.behavior = !new.isInherited ? .unspecified : pin.isUnversioned ? .autoUpgrade : .pinned
+            new.initialBehavior = info?.continueAsNewInitialVersioningBehavior ?? .unspecified
+        case .workflowTaskCompletedEventAttributes(let end)
+        where run.state.versioningBox != nil || !end.deploymentVersion.isEmpty || !end.workerDeploymentName.isEmpty:
+            let worker = WorkerVersion(try? Temporal.WorkerDeploymentVersion(decoding: end.deploymentVersion))
+            new.didComplete(on: worker, as: end.versioningBehavior)
+            new.unversionedDeployment = worker.isUnversioned ? end.workerDeploymentName : ""
+            if past.isImport { new.taskVersion = new.version }
+        case .workflowExecutionOptionsUpdatedEventAttributes(let options):
+            new.forced = options.unsetVersioningOverride ? nil : .init(options.versioningOverride) ?? new.forced
+        default: return
+        }
+        if run.state.versioningBox != nil || new != RunVersioning() { run.state.versioning = new }
     }
 
-    func begin(with versioning: RunVersioning?) { run.state.versioning = versioning }
+    func pass(toReset next: ResetRun, _: borrowing Change) throws(ExecutionRejection) {
+        next.events += try next.state.takeOptions(of: run.state, next.command.request, in: next.namespace)
+    }
+
+    func pass(toSuccessor next: Successor, _: borrowing Change) {
+        let queue = next.state.request.taskQueue.name
+        next.state.versioning = inheritedVersioning(forSuccessorOn: queue, next.initiator, next.versioningBehavior)
+    }
+
+    func obstacle(to _: Move) -> Move.Obstacle? { nil }
 }
 
 extension ExecutionMachine {
@@ -78,31 +106,5 @@ extension RunVersioning {
                 sourceDeploymentVersion: source, continueAsNewInitialVersioningBehavior: initialBehavior
             ).encoded()
         }
-    }
-}
-
-extension ExecutionState {
-    /// Rebuilds the versioning of a reset from an event before its point.
-    mutating func replayVersioning(_ event: EventAttributes) {
-        var new = versioning ?? RunVersioning()
-        switch event {
-        case .workflowExecutionStartedEventAttributes(let start):
-            new.forced = Temporal.VersioningOverride(start.versioningOverride)
-            let pin = WorkerVersion(try? Temporal.WorkerDeploymentVersion(decoding: start.inheritedPinnedVersion))
-            let info = try? Temporal.InheritedAutoUpgradeInfo(decoding: start.inheritedAutoUpgradeInfo)
-            new.version = (pin.isUnversioned ? WorkerVersion(info?.sourceDeploymentVersion) : pin).text
-            new.isInherited = !new.version.isEmpty
-            new.behavior = !new.isInherited ? .unspecified : pin.isUnversioned ? .autoUpgrade : .pinned
-            new.initialBehavior = info?.continueAsNewInitialVersioningBehavior ?? .unspecified
-        case .workflowTaskCompletedEventAttributes(let end)
-        where versioningBox != nil || !end.deploymentVersion.isEmpty || !end.workerDeploymentName.isEmpty:
-            let worker = WorkerVersion(try? Temporal.WorkerDeploymentVersion(decoding: end.deploymentVersion))
-            new.didComplete(on: worker, as: end.versioningBehavior)
-            new.unversionedDeployment = worker.isUnversioned ? end.workerDeploymentName : ""
-        case .workflowExecutionOptionsUpdatedEventAttributes(let options):
-            new.forced = options.unsetVersioningOverride ? nil : .init(options.versioningOverride) ?? new.forced
-        default: return
-        }
-        if versioningBox != nil || new != RunVersioning() { versioning = new }
     }
 }

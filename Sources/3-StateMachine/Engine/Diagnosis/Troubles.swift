@@ -73,6 +73,12 @@ package struct TroublePart: RunPart {
             name: trouble.step, message: trouble.message, attempt: min(trouble.count, .max - 1) + 1,
             buildID: trouble.buildID)
     }
+
+    /// A trouble describes attempts in this run and cluster, so no other run gets it.
+    func replay(_: PastEvent) {}
+    func pass(toReset _: ResetRun, _: borrowing Change) {}
+    func pass(toSuccessor _: Successor, _: borrowing Change) {}
+    func obstacle(to _: Move) -> Move.Obstacle? { nil }
 }
 
 extension Trouble {

@@ -57,31 +57,10 @@ extension ExecutionCommand.HoldRun: TransferCommand {
             if hold.stage == .exported, hold.holder.isExactly(holder) { return .done }
             throw run.refusal("is held by an import or by another move: finish that first")
         }
-        if run.isSwiftWorkflow { throw run.refusal("is a Swift workflow, which cannot move: let it end") }
-        guard run.operations.open.isEmpty, run.callbacks.all.isEmpty else {
-            throw run.refusal("calls or handles a Nexus operation, which cannot move: let the operation end")
-        }
-        if !isForced, let activity = activity(of: run, in: engine) {
-            reached("a hold meets a task at a worker or a closing parent")
-            throw .notReady("workflow '\(execution.workflowID)' \(activity): try again when that has ended")
-        }
-        // No history says whether an unanswered message has acted.
-        guard Set(blockedMessages).isSuperset(of: run.outbox.remote.map(\.key.id)) else {
-            reached("a hold meets an unanswered message to another shard")
-            throw .notReady("workflow '\(execution.workflowID)' waits for the answer to a message to another group")
-        }
+        try Move(command: self, parent: isForced ? nil : engine.lookUp(.index(run.localParent))).requireNoObstacle(
+            in: run)
         engine.update(run, &change) { $0.hold.begin(for: holder, &$1) }
         return .done
-    }
-
-    private func activity(of run: Execution, in engine: ExecutionMachine) -> String? {
-        if run.workflowTask.isStarted || run.activities.open.contains(where: \.isStarted) {
-            return "has a task at a worker"
-        }
-        // No export has the messages of an ended run.
-        let messages = engine.lookUp(.index(run.localParent))?.outbox.messages ?? []
-        let isClosing = messages.contains { if case .parentClosed = $0.content { true } else { false } }
-        return isClosing ? "has a parent that is applying its close policies" : nil
     }
 }
 

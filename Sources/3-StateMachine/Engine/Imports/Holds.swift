@@ -62,6 +62,12 @@ package struct HoldPart: RunPart {
             + (current?.stage == .exported
                 ? "for a move to another cluster: call that cluster" : "by an import: try again after its release")
     }
+
+    /// A held run is neither reset nor continued, and the entry of an import gives it its hold.
+    func replay(_: PastEvent) {}
+    func pass(toReset _: ResetRun, _: borrowing Change) {}
+    func pass(toSuccessor _: Successor, _: borrowing Change) {}
+    func obstacle(to _: Move) -> Move.Obstacle? { nil }
 }
 
 extension OutgoingMessage {

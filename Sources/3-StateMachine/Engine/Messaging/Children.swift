@@ -203,6 +203,30 @@ package struct ChildPart: RunPart {
         let event = Temporal.HistoryEvent(eventType: end.eventType, attributes: end)
         run.outbox.send(.childEnd(.init(run: run.id.index, event: event)))
     }
+
+    func replay(_ past: PastEvent) {
+        if let ended = past.attributes.endedChild { run.state.children.removeAll { $0.initiatedEventID == ended } }
+        switch past.attributes {
+        case .startChildWorkflowExecutionInitiatedEventAttributes(let child):
+            run.state.children.append(
+                PendingChild(
+                    initiatedEventID: past.id, execution: Temporal.WorkflowExecution(workflowID: child.workflowID),
+                    workflowType: child.workflowType.name, parentClosePolicy: child.parentClosePolicy))
+        case .childWorkflowExecutionStartedEventAttributes(let started):
+            for index in run.state.children.indices
+            where run.state.children[index].initiatedEventID == started.initiatedEventID {
+                run.state.children[index].startedEventID = past.id
+                if let execution = started.workflowExecution { run.state.children[index].execution = execution }
+            }
+        default: return
+        }
+    }
+
+    /// `Resets.adopt` tells the children, because that changes other runs.
+    func pass(toReset _: ResetRun, _: borrowing Change) {}
+    /// The parent close policies apply at the end of each run.
+    func pass(toSuccessor _: Successor, _: borrowing Change) {}
+    func obstacle(to _: Move) -> Move.Obstacle? { nil }
 }
 
 extension Temporal.StartChildWorkflowExecutionCommandAttributes {

@@ -8,12 +8,6 @@ extension OutboxPart {
         return run.state.outbox.remove(at: index)
     }
 
-    /// The undelivered messages from before the reset point move to the new run.
-    func pass(toReset next: inout ExecutionState) {
-        passRemote(toReset: &next)
-        next.outbox = next.outbox.map { remove(initiatedBy: $0.initiatedEventID) ?? $0 }
-    }
-
     func dropReportsOfEnd() {
         run.state.outbox.removeAll {
             switch $0.content {
@@ -23,31 +17,37 @@ extension OutboxPart {
         }
         measure()
     }
-}
 
-extension ExecutionState {
-    /// Rebuilds the messages of a reset from an event before its point.
-    mutating func replayMessages(_ event: Temporal.HistoryEvent, _ attributes: EventAttributes) {
-        let id = event.eventID
-        if let ended = attributes.endedChild { children.removeAll { $0.initiatedEventID == ended } }
-        if let answered = attributes.answeredMessage { outbox.removeAll { $0.initiatedEventID == answered } }
-        if let message = OutgoingMessage(initiatedBy: event) { outbox.append(message) }
-        switch attributes {
-        case .workflowExecutionSignaledEventAttributes(let signal):
-            if !signal.requestID.isEmpty { signalRequestIDs.append(signal.requestID) }
-        case .startChildWorkflowExecutionInitiatedEventAttributes(let child):
-            children.append(
-                PendingChild(
-                    initiatedEventID: id, execution: Temporal.WorkflowExecution(workflowID: child.workflowID),
-                    workflowType: child.workflowType.name, parentClosePolicy: child.parentClosePolicy))
-        case .childWorkflowExecutionStartedEventAttributes(let started):
-            for index in children.indices where children[index].initiatedEventID == started.initiatedEventID {
-                children[index].startedEventID = id
-                if let execution = started.workflowExecution { children[index].execution = execution }
-            }
-        default: return
+    func replay(_ past: PastEvent) {
+        // The end of a child may reach the run of a reset without its start.
+        if let answered = past.attributes.answeredMessage ?? (past.isImport ? past.attributes.endedChild : nil) {
+            run.state.outbox.removeAll { $0.initiatedEventID == answered }
         }
+        if let message = OutgoingMessage(initiatedBy: past.event) { run.state.outbox.append(message) }
     }
+
+    func pass(toSuccessor next: Successor, _: borrowing Change) {
+        if !remote.isEmpty { passEchoes(to: &next.state) }
+    }
+
+    func obstacle(to move: Move) -> Move.Obstacle? {
+        // No export has the messages of an ended run.
+        if move.parent?.outbox.messages.contains(where: { if case .parentClosed = $0.content { true } else { false } })
+            == true
+        {
+            return .busy("has a parent that is applying its close policies")
+        }
+        // No history says whether an unanswered message has acted.
+        return Set(move.command.blockedMessages).isSuperset(of: remote.map(\.key.id)) ? nil : .unansweredMessage
+    }
+
+    /// The undelivered messages from before the reset point move to the new run.
+    func yield(toReset next: ResetRun) {
+        passRemote(toReset: &next.state)
+        next.state.outbox = next.state.outbox.map { remove(initiatedBy: $0.initiatedEventID) ?? $0 }
+    }
+
+    func pass(toReset _: ResetRun, _: borrowing Change) {}
 }
 
 extension OutgoingMessage {

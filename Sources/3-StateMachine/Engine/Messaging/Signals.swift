@@ -21,21 +21,8 @@ package struct SignalPart: RunPart {
         run.state.signalRequestIDs.count * 60 + (run.state.signalMilliseconds.isEmpty ? 0 : idByteCount)
     }
 
-    func didLoad() { for id in run.state.signalRequestIDs { run.signalMemory.idByteCount += id.utf8.count } }
+    func didLoad() { run.signalMemory.idByteCount = run.state.signalRequestIDs.reduce(0) { $0 + $1.utf8.count } }
     func didClose(_ change: borrowing Change) { keepSignalIDs(last: recentSignalCount(change)) }
-
-    func passIDs(toSuccessor next: inout ExecutionState, _ change: borrowing Change) {
-        let count = recentSignalCount(change)
-        next.signalRequestIDs = run.state.signalRequestIDs.suffix(count)
-        next.signalMilliseconds = run.state.signalMilliseconds.suffix(count)
-        next.inheritedSignalCount = change.rules.keepsRecentSignals ? Int64(count) : 0
-    }
-
-    /// The new run finds the other ids in its history.
-    func passInheritedIDs(toReset next: inout ExecutionState) {
-        next.signalRequestIDs = Array(run.state.signalRequestIDs.prefix(Int(run.state.inheritedSignalCount)))
-        next.inheritedSignalCount = run.state.inheritedSignalCount
-    }
 
     /// Signals with request ids that one run receives.
     static let signalCountMax = 10_000
@@ -114,8 +101,32 @@ package struct SignalPart: RunPart {
         run.state.inheritedSignalCount = max(0, run.state.inheritedSignalCount - Int64(droppedCount))
         run.state.signalRequestIDs = Array(run.state.signalRequestIDs.suffix(count))
         run.state.signalMilliseconds = Array(run.state.signalMilliseconds.suffix(count))
-        run.signalMemory.idByteCount = run.state.signalRequestIDs.reduce(0) { $0 + $1.utf8.count }
+        didLoad()
     }
+
+    func replay(_ past: PastEvent) {
+        guard case .workflowExecutionSignaledEventAttributes(let signal) = past.attributes, !signal.requestID.isEmpty
+        else { return }
+        run.state.signalRequestIDs.append(signal.requestID)
+        if past.isImport { run.state.signalMilliseconds.append(past.change.now) }
+    }
+
+    /// The history lacks the ids that this run has inherited.
+    func pass(toReset next: ResetRun, _ change: borrowing Change) {
+        guard change.rules.resetsKeepRequests else { return }
+        next.state.signalRequestIDs.insert(
+            contentsOf: run.state.signalRequestIDs.prefix(Int(run.state.inheritedSignalCount)), at: 0)
+        next.state.inheritedSignalCount = run.state.inheritedSignalCount
+    }
+
+    func pass(toSuccessor next: Successor, _ change: borrowing Change) {
+        let count = recentSignalCount(change)
+        next.state.signalRequestIDs = run.state.signalRequestIDs.suffix(count)
+        next.state.signalMilliseconds = run.state.signalMilliseconds.suffix(count)
+        next.state.inheritedSignalCount = change.rules.keepsRecentSignals ? Int64(count) : 0
+    }
+
+    func obstacle(to _: Move) -> Move.Obstacle? { nil }
 }
 
 extension Temporal.SignalWorkflowExecutionRequest {

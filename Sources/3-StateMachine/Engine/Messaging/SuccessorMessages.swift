@@ -18,25 +18,24 @@ extension OutboxPart {
     var ownCount: Int { messages.count + remote.count { !isEcho($0) } }
 
     /// Takes all messages for a receiver or none, because an echo must not overtake one that was left out.
-    func echo(_ former: OutboxPart) {
+    func passEchoes(to next: inout ExecutionState) {
         var (byteCount, olderCount, omitted) = (0, 0, Set<UInt64>())
-        for remote in former.remote where !omitted.contains(remote.key.receiverHash) {
+        for remote in remote where !omitted.contains(remote.key.receiverHash) {
             if case .adoption? = remote.message.content { omitted.insert(remote.key.receiverHash) }
             guard remote.keepsOrderInChain else { continue }
             let bytes = byteCount + remote.message.byteCount
-            let older = olderCount + (former.isEcho(remote) ? 1 : 0)
+            let older = olderCount + (isEcho(remote) ? 1 : 0)
             if bytes <= Self.echoByteCountMax, older <= Self.olderEchoCountMax {
                 (byteCount, olderCount) = (bytes, older)
             } else {
                 omitted.insert(remote.key.receiverHash)
             }
         }
-        for var echo in former.remote where echo.keepsOrderInChain && !omitted.contains(echo.key.receiverHash) {
+        for var echo in remote where echo.keepsOrderInChain && !omitted.contains(echo.key.receiverHash) {
             echo.message.initiatedEventID = 0
             reached("a successor repeats an unanswered remote message")
-            run.state.remoteOutbox.append(echo)
+            next.remoteOutbox.append(echo)
         }
-        measure()
     }
 
     /// A child that has started after its parent's end is terminated before this run can ask for its id.

@@ -42,26 +42,12 @@ package struct CallbackPart: RunPart {
         }
     }
 
-    func pass(toSuccessor next: inout ExecutionState) {
-        next.callbacks = all.filter { $0.updateID.isEmpty && $0.state == .standby }
-    }
-
     /// Hides the callbacks while `close` ends the run, because the new run of a reset has them.
     func withoutTriggering(_ close: () -> Void) {
         let callbacks = all
         run.state.callbacks = []
         defer { run.state.callbacks = callbacks }
         close()
-    }
-
-    func pass(toReset next: inout ExecutionState) {
-        next.callbacks = all.filter { $0.updateID.isEmpty || $0.state == .standby }.map { callback in
-            reached("a reset takes over a completion callback")
-            var callback = callback
-            (callback.state, callback.attempts, callback.isDismissed) = (.standby, NexusAttempts(), false)
-            callback.isRemote = false
-            return callback
-        }
     }
 
     // MARK: - The end
@@ -118,6 +104,27 @@ package struct CallbackPart: RunPart {
 
     /// Completion callbacks that the log entry delivers which ends their workflow. The next entries deliver the others.
     private static let immediateCallbackCountMax = 16
+
+    func pass(toReset next: ResetRun, _: borrowing Change) {
+        next.state.callbacks = next.last.callbacks.all.filter { $0.updateID.isEmpty || $0.state == .standby }.map {
+            callback in
+            reached("a reset takes over a completion callback")
+            var callback = callback
+            (callback.state, callback.attempts, callback.isDismissed) = (.standby, NexusAttempts(), false)
+            callback.isRemote = false
+            return callback
+        }
+    }
+
+    func pass(toSuccessor next: Successor, _ change: borrowing Change) {
+        guard !change.injectedBugs.forgetsCallbacks else { return }
+        next.state.callbacks = all.filter { $0.updateID.isEmpty && $0.state == .standby }
+    }
+
+    func obstacle(to _: Move) -> Move.Obstacle? { all.isEmpty ? nil : .nexusOperation }
+
+    /// An import refuses a run whose callers wait.
+    func replay(_: PastEvent) {}
 }
 
 extension Deliveries {

@@ -47,8 +47,8 @@ extension OperationPart {
     }
 
     /// An ended run must not cancel an operation that the new run of its reset awaits.
-    func pass(toReset next: ExecutionState) {
-        let awaited = Set(next.operations.map(\.scheduledEventID))
+    func yield(toReset next: ResetRun) {
+        let awaited = Set(next.state.operations.map(\.scheduledEventID))
         if !run.isRunning { run.state.operations.removeAll { awaited.contains($0.scheduledEventID) } }
     }
 

@@ -58,11 +58,6 @@ extension EventAttributes {
 }
 
 extension ExecutionState {
-    mutating func renewOperation(_ eventID: Int64, requestID: String) {
-        guard let index = operations.firstIndex(where: { $0.scheduledEventID == eventID }) else { return }
-        operations[index].scheduled.requestID = requestID
-    }
-
     /// Applies a past event to the open operations, whose timeouts begin again. Returns false if it concerns none of them.
     @discardableResult
     mutating func replayOperations(_ event: EventAttributes, id eventID: Int64, now: Int64) -> Bool {
@@ -105,4 +100,28 @@ extension OperationPart {
         else { return }
         run.append(attributes, change, links: event.links)
     }
+
+    /// An import refuses a running run with an open operation, and an ended one must not call its handler again.
+    func replay(_ past: PastEvent) {
+        if !past.isImport { run.state.replayOperations(past.attributes, id: past.id, now: past.change.now) }
+    }
+
+    func pass(toReset next: ResetRun, _ change: borrowing Change) {
+        next.state.takenDeliveries = next.last.state.takenDeliveries
+        // The handler would answer the old request id of a retried operation with the old outcome.
+        for eventID in change.rules.hasRepairs ? next.command.repair?.retriedEventIDs ?? [] : [] {
+            guard let index = next.state.operations.firstIndex(where: { $0.scheduledEventID == eventID }) else {
+                continue
+            }
+            next.state.operations[index].scheduled.requestID = change.makeRunID(
+                "\(next.command.runID) operation \(eventID)")
+        }
+    }
+
+    /// A repeated delivery reaches the newest run of the workflow.
+    func pass(toSuccessor next: Successor, _: borrowing Change) {
+        next.state.takenDeliveries = run.state.takenDeliveries
+    }
+
+    func obstacle(to _: Move) -> Move.Obstacle? { open.isEmpty ? nil : .nexusOperation }
 }

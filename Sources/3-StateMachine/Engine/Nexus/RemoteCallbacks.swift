@@ -44,7 +44,4 @@ extension OperationPart {
         if run.state.takenDeliveries.count >= Self.takenDeliveryCountMax { run.state.takenDeliveries.removeFirst() }
         run.state.takenDeliveries.append(deliveryID)
     }
-
-    /// A repetition reaches the newest run of the workflow.
-    func passDeliveries(to next: inout ExecutionState) { next.takenDeliveries = run.state.takenDeliveries }
 }

@@ -60,7 +60,7 @@ package struct PausePart: RunPart {
     }
 
     /// Takes note of an event that pauses or unpauses the run, and ignores any other.
-    func follow(_ event: EventAttributes, at milliseconds: Int64) {
+    private func follow(_ event: EventAttributes, at milliseconds: Int64) {
         if case .workflowExecutionPausedEventAttributes(let pause) = event {
             if run.state.pauses.count == Self.rememberedPauseCountMax { run.state.pauses.removeFirst() }
             run.state.pauses.append(
@@ -79,6 +79,13 @@ package struct PausePart: RunPart {
             "workflow '\(run.state.request.workflowID)' is a Swift workflow, and only workflows of workers can be paused: "
                 + "let its code wait for a signal instead")
     }
+
+    /// The new run of a reset is not paused.
+    func replay(_ past: PastEvent) { if past.isImport { follow(past.attributes, at: past.change.now) } }
+
+    func pass(toReset _: ResetRun, _: borrowing Change) {}
+    func pass(toSuccessor _: Successor, _: borrowing Change) {}
+    func obstacle(to _: Move) -> Move.Obstacle? { nil }
 }
 
 extension Temporal.PauseWorkflowExecutionRequest: RunNaming {}

@@ -183,28 +183,19 @@ package struct SlotPart: RunPart {
             as: (isCurrent ? run.state.slot : nil) ?? wantedSlot(under: limit))
     }
 
-    /// The run continues or retries `former`, and so keeps its slot.
-    func inherit(of former: Execution, _ rules: Rules) {
-        guard let limit, former.slot.hasBegun, former.slot.type.isExactly(type),
-            !rules.comparesSlotKeys || former.slot.passesSlot(to: run.state.request)
-        else { return }
-        run.state.slot = (limit.countingIndex == 0 ? former.state.slot : nil) ?? wantedSlot(under: limit)
-    }
-
-    /// Gives a slot to the run that a reset makes of this one. It has work under way, and so cannot wait.
-    func give(to restored: inout ExecutionState, replacing newest: Execution?, _ rules: Rules)
-        throws(ExecutionRejection)
-    {
+    /// The new run has work under way, and so cannot wait for a slot.
+    func pass(toReset next: ResetRun, _ change: borrowing Change) throws(ExecutionRejection) {
+        let (newest, rules) = (next.newest, change.rules)
         guard let limit, let namespace = run.namespace else { return }
-        let wanted = wantedSlot(of: rules.comparesSlotKeys ? restored.request : run.state.request, under: limit)
+        let wanted = wantedSlot(of: rules.comparesSlotKeys ? next.state.request : run.state.request, under: limit)
         var hasRoom = namespace.hasRoom(limit, for: wanted)
         if let newest, newest.isRunning, let held = newest.state.slot, !held.isAwaited, held.queue.isExactly(type),
-            limit.countingIndex == 0, newest.slot.passesLoans(to: restored)
+            limit.countingIndex == 0, newest.slot.passesLoans(to: next.state)
         {
             if !rules.comparesSlotKeys || newest === run || limit.keyLimit == nil || held.isSame(as: wanted) {
                 reached("a reset takes over the slot of the running workflow")
-                (restored.slot, restored.lentIndex) = (held, newest.state.lentIndex)
-                restored.borrowedIndex = newest.state.borrowedIndex
+                (next.state.slot, next.state.lentIndex) = (held, newest.state.lentIndex)
+                next.state.borrowedIndex = newest.state.borrowedIndex
                 return
             }
             // The end of the running workflow makes room in the limit of the whole type.
@@ -219,8 +210,21 @@ package struct SlotPart: RunPart {
                 "workflow '\(run.state.request.workflowID)' cannot be reset now: as many runs of '\(type)' run as their limit allows. "
                     + "Try again later, or raise the limit")
         }
-        restored.slot = wanted
+        next.state.slot = wanted
     }
+
+    /// A run that continues or retries this one keeps its slot.
+    func pass(toSuccessor next: Successor, _ change: borrowing Change) {
+        let request = next.state.request
+        guard next.initiator != .cronSchedule, let limit, hasBegun, type.isExactly(request.workflowType.name),
+            !change.rules.comparesSlotKeys || passesSlot(to: request)
+        else { return }
+        next.state.slot = (limit.countingIndex == 0 ? run.state.slot : nil) ?? wantedSlot(of: request, under: limit)
+    }
+
+    /// An imported run takes its slot at its release.
+    func replay(_: PastEvent) {}
+    func obstacle(to _: Move) -> Move.Obstacle? { nil }
 }
 
 extension Execution {

@@ -14,14 +14,6 @@ extension Repair {
             throw .outdated
         }
     }
-
-    /// The handler of a Nexus operation would answer the old request id with the old outcome.
-    func renewOperations(in restored: inout ExecutionState, _ change: borrowing Change) {
-        for eventID in retriedEventIDs {
-            let requestID = change.makeRunID("\(restored.runID) operation \(eventID)")
-            restored.renewOperation(eventID, requestID: requestID)
-        }
-    }
 }
 
 extension ResetPart {
@@ -41,18 +33,6 @@ extension ResetPart {
     func origin(ofEvent eventID: Int64) -> String {
         run.state.origins.first { eventID < $0.end }?.runID ?? run.state.runID
     }
-
-    /// The steps that the new run takes over continue as their next attempts would have.
-    func passSteps(to next: inout ExecutionState, _ repair: Repair, before pointID: Int64) {
-        if repair.precedesParent {
-            next.awaitsFamilyMilliseconds = next.startedMilliseconds.saturatingSum(Self.awaitedFamilyMilliseconds)
-        }
-        run.activities.pass(toRepair: &next, repair, before: pointID)
-        next.origins = run.state.origins.continued(by: run.state.runID, upTo: pointID)
-        guard let function = run.state.function else { return }
-        next.function?.keyOrigins = function.keyOrigins.continued(
-            by: function.hasUniqueKeys ? run.state.runID : run.id.description, upTo: Int64(repair.keptKeyCount))
-    }
 }
 
 extension AwaitedFamily {
@@ -64,7 +44,7 @@ extension AwaitedFamily {
 
 extension [Origin] {
     /// The origins of a run that takes over the steps before `end` from the run that has these origins.
-    fileprivate func continued(by runID: String, upTo end: Int64) -> Self {
+    func continued(by runID: String, upTo end: Int64) -> Self {
         guard end > 0 else { return [] }
         return filter { $0.end < end } + [Origin(runID: first { $0.end >= end }?.runID ?? runID, end: end)]
     }

@@ -50,32 +50,24 @@ extension ResetPart {
     package func hasPoint(before eventID: Int64) -> Bool {
         ResetPoint(before: eventID, of: run, allowsPending: true) != nil || run.swift.hasResetPoint(before: eventID)
     }
-}
 
-extension ExecutionState {
-    /// Rebuilds the state of a reset from an event before its point.
-    mutating func replay(_ event: Temporal.HistoryEvent, now: Int64) {
-        let id = event.eventID
-        guard let attributes = event.attributes else { return }
-        replayVersioning(attributes)
-        replayActivities(attributes, id: id, now: now)
-        replayTimers(attributes, id: id, at: event.eventTime?.milliseconds ?? now)
-        replayMessages(event, attributes)
-        replayUpdates(attributes, id: id)
-        replayOperations(attributes, id: id, now: now)
-        switch attributes {
-        case .workflowExecutionStartedEventAttributes(let start):
-            request.memo = try? Temporal.Memo(decoding: start.memo)
-            request.searchAttributes = try? Temporal.SearchAttributes(decoding: start.searchAttributes)
-        case .workflowTaskCompletedEventAttributes(let end): replayWorkflowTask(end)
-        case .workflowExecutionOptionsUpdatedEventAttributes(let options):
-            didAttach(options.attachedRequestID, eventID: id)
-        case .workflowExecutionCancelRequestedEventAttributes: isCancelRequested = true
-        case .upsertWorkflowSearchAttributesEventAttributes(let upsert):
-            request.merge(upsert.searchAttributes?.indexedFields ?? [:])
-        case .workflowPropertiesModifiedEventAttributes(let modified):
-            request.merge(memo: modified.upsertedMemo?.fields ?? [:])
-        default: return
+    func replay(_ past: PastEvent) {
+        guard past.isImport, case .workflowTaskCompletedEventAttributes(let end) = past.attributes else { return }
+        addPoint(.init(binaryChecksum: end.binaryChecksum, workerVersionStamp: end.workerVersion), past.id, past.change)
+    }
+
+    func pass(toReset next: ResetRun, _ change: borrowing Change) {
+        next.state.resetPoints = points.filter {
+            $0.runID != run.state.runID || $0.firstWorkflowTaskCompletedID < next.pointID
+        }
+        guard let repair = next.resumed else { return }
+        next.state.origins = run.state.origins.continued(by: run.state.runID, upTo: next.pointID)
+        if repair.precedesParent {
+            next.state.awaitsFamilyMilliseconds = change.now.saturatingSum(Self.awaitedFamilyMilliseconds)
         }
     }
+
+    func pass(toSuccessor next: Successor, _: borrowing Change) { next.state.resetPoints = points }
+
+    func obstacle(to _: Move) -> Move.Obstacle? { nil }
 }

@@ -41,24 +41,17 @@ struct Resets {
         let children = findChildren(of: base, for: reset, in: engine.scope, engine.lookUp)
         if let lost = children.lost { throw .resultUnknown(ofChild: lost) }
         try requireRoom(for: chain, request, isRepair: repair(in: reset) != nil, by: change.principal)
-        let resumed = engine.rules.resumesSteps ? reset.repair : nil
-        let kept = base.history.prefix(through: finishID - 1, blanking: Set(resumed?.blankedEventIDs ?? []))
-        var restored = base.reset.restored(from: kept, reset, change)
-        repair(in: reset)?.renewOperations(in: &restored, change)
-        if let resumed { base.reset.passSteps(to: &restored, resumed, before: finishID) }
-        try base.slot.give(to: &restored, replacing: newest, engine.rules)
-        let optionEvents = try restored.takeOptions(of: base.state, request, in: engine.scope)
-        // The run's parent may have been reset since.
-        if let newest, newest.state.firstRunID == base.state.firstRunID { restored.parent = newest.state.parent }
-        // Callers that were attached after the reset point wait, too.
-        let last = newest.flatMap { $0.state.firstRunID == base.state.firstRunID ? $0 : nil } ?? base
-        last.callbacks.pass(toReset: &restored)
-        last.operations.passDeliveries(to: &restored)
-        if engine.rules.resendsCallbacks, last.callbacks.all.contains(where: \.isLost) {
-            engine.update(last, &change) { last, _ in last.callbacks.dismissInherited() }
+        let next = ResetRun(reset, of: base, before: finishID, newest: newest, in: engine.scope, change)
+        if let refusal = base.reduceParts(nil, Parts.PassToReset(next: next, change: change)) { throw refusal }
+        if engine.rules.resendsCallbacks, next.last.callbacks.all.contains(where: \.isLost) {
+            engine.update(next.last, &change) { last, _ in last.callbacks.dismissInherited() }
         }
         if engine.run(base.id.index) != nil {
-            engine.update(base, &change) { base, change in base.reset.handOver(to: &restored, change) }
+            engine.update(base, &change) { base, change in
+                base.reduceParts((), Parts.Yield(next: next))
+                base.state.resetRun = change.index
+                if change.rules.recordsDetails { base.state.resetRunID = reset.runID }
+            }
         }
         // The end of a run makes the machine forget others, and children of this one may be among them.
         change.evicts = false
@@ -69,18 +62,19 @@ struct Resets {
         let admitted = keepsUpdates ? chain[chain.count - 1].updates.all.filter { $0.phase == .admitted } : []
         // First, because it puts the signals into the history that have waited for the end of a workflow task.
         if let newest, newest.isRunning {
-            newest.slot.passLoan(toReset: restored)
+            newest.slot.passLoan(toReset: next.state)
             engine.update(newest, &change) { newest, change in
                 if newest === base {
                     newest.children.abandon(base.children.open)
                 } else if !change.injectedBugs.endsAdoptedChildren {
-                    newest.children.abandon(children.adoptedLater(from: newest, by: restored))
+                    newest.children.abandon(children.adoptedLater(from: newest, by: next.state))
                 }
                 newest.reset.terminate(forResetOf: base, request.reason, &change)
             }
         }
-        let run = engine.insert(restored, change)
-        run.history = kept
+        let run = engine.insert(next.state, change)
+        run.history = next.history
+        run.resetMemory = next.flaw.map { "event \($0.eventID): \($0.problem)" }
         run.swift.followHistory()
         ExternalPayloads(run: run).count(inheritedFrom: base)
         run.state.limitsBox = base.state.limitsBox
@@ -89,10 +83,10 @@ struct Resets {
         return engine.update(run, &change) { run, change in
             if !run.isSwiftWorkflow { run.reset.failTask(at: point, of: base, request.reason, change) }
             reapplyEvents(of: chain, from: finishID, to: run, reset, change)
-            if resumed != nil { run.activities.endCancelled(change) }
+            if next.resumed != nil { run.activities.endCancelled(change) }
             for answer in base.outbox.lateAnswers { run.reset.reapply(answer: answer, change) }
             if run.isSwiftWorkflow { run.swift.cancelWaitTimers(change) }
-            for (event, links) in optionEvents { run.append(event, change, links: links) }
+            for (event, links) in next.events { run.append(event, change, links: links) }
             run.reportToRemoteSchedule()
             run.updates.inherit(admitted, engine.rules)
             adopt(children, for: run, &change)
@@ -250,7 +244,7 @@ struct Resets {
 extension Execution { package var reset: ResetPart { ResetPart(run: self) } }
 
 /// The reset points of a run, and what a reset does to the old run and to the new one.
-/// - State: `resetPoints`, `buildPlace`, `origins`, `awaitsFamilyMilliseconds`.
+/// - State: `resetPoints`, `buildPlace`, `origins`, `awaitsFamilyMilliseconds`, `resetMemory`.
 package struct ResetPart: RunPart {
     package let run: Execution
 
@@ -258,36 +252,6 @@ package struct ResetPart: RunPart {
     /// The position in `points`, from 1, of the build that has completed the last workflow task.
     package var buildNumber: Int32 { run.state.buildPlace }
     var byteCount: Int { points.count * 200 + run.state.origins.count * 64 }
-
-    /// The state of a run that has only these events. Its timeouts begin again.
-    fileprivate func restored(
-        from history: EventLog, _ reset: ExecutionCommand.Reset, _ change: borrowing Change
-    ) -> ExecutionState {
-        let timeout = run.request.workflowExecutionTimeout.milliseconds
-        var restored = ExecutionState(
-            runID: reset.runID, request: run.request, status: .running, startedMilliseconds: change.now, nextAttempt: 1,
-            firstTaskMilliseconds: change.now, firstRunID: run.state.firstRunID,
-            chainExpiresMilliseconds: timeout == 0 ? 0 : change.now + timeout, attempt: run.state.attempt,
-            parent: run.state.parent,
-            root: run.state.root, lastCompletionResult: run.state.lastCompletionResult,
-            resetRequestID: reset.request.requestID, executionMilliseconds: change.now)
-        restored.function = run.state.function?.successor
-        if change.rules.resetsKeepRequests { run.signals.passInheritedIDs(toReset: &restored) }
-        let finishID = history.nextEventID
-        for id in 1..<finishID { if let event = history.event(id) { restored.replay(event, now: change.now) } }
-        restored.resetPoints = points.filter {
-            $0.runID != run.state.runID || $0.firstWorkflowTaskCompletedID < finishID
-        }
-        return restored
-    }
-
-    /// The undelivered messages from before the reset point belong to the new run.
-    fileprivate func handOver(to restored: inout ExecutionState, _ change: borrowing Change) {
-        run.outbox.pass(toReset: &restored)
-        run.operations.pass(toReset: restored)
-        run.state.resetRun = change.index
-        if change.rules.recordsDetails { run.state.resetRunID = restored.runID }
-    }
 
     /// When the new run replaces this one, its parent continues to wait.
     fileprivate func terminate(forResetOf base: Execution, _ reason: String, _ change: inout Change) {

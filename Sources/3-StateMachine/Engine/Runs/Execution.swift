@@ -52,6 +52,8 @@ public final class Execution {
     var slotMemory = SlotPart.Memory()
     var versionMemory = VersionPart.Memory()
     var swiftMemory = SwiftPart.Memory()
+    /// The `Rebuild.flaw` of the reset that has made the run.
+    var resetMemory: String?
     package lazy var workflowHash = StableHash.workflow(state.request.workflowID, in: namespaceName)
 
     init(id: RunID, state: consuming ExecutionState) {

@@ -5,7 +5,19 @@ import RaftoralBase
 ///
 /// A part refuses what a caller gets wrong with an `ExecutionRejection`, and ignores what has lost a race. It keeps `invariant`
 /// for its own bugs.
+///
+/// The first four members have no default, so that no part omits a stage of its run's life.
 protocol RunPart {
+    /// A reset, a repair or an import rebuilds the run from its events. An export has no state, so an import has only this.
+    func replay(_ past: PastEvent)
+    /// Gives the new run of a reset what the replayed events lack. It must not change this run, because a later part may refuse.
+    func pass(toReset next: ResetRun, _ change: borrowing Change) throws(ExecutionRejection)
+    /// This run has ended, and continue-as-new, a retry or a cron schedule begins the next one.
+    func pass(toSuccessor next: Successor, _ change: borrowing Change)
+    /// Why the run cannot move to another cluster now, such as state that no event records.
+    func obstacle(to move: Move) -> Move.Obstacle?
+    /// The reset is certain. Takes from this run what only the new one may have.
+    func yield(toReset next: ResetRun)
     /// The earliest time at which `advance` has work in a running run.
     var deadline: Int64? { get }
     /// Does the work of `deadline`, and so moves or ends that deadline.
@@ -30,6 +42,7 @@ protocol RunPart {
 }
 
 extension RunPart {
+    func yield(toReset _: ResetRun) {}
     var deadline: Int64? { nil }
     func advance(_: inout Change) { invariantBroken("only a part with a deadline advances") }
     var backgroundDeadline: Int64? { nil }
@@ -139,5 +152,31 @@ enum Parts {
         let change: Change
 
         func visit(_ part: some RunPart, _: inout Void) { part.didClose(change) }
+    }
+
+    struct Replay: PartVisitor {
+        func visit(_ part: some RunPart, _ past: inout PastEvent) { part.replay(past) }
+    }
+
+    struct PassToReset: PartVisitor {
+        let next: ResetRun
+        let change: Change
+
+        func visit(_ part: some RunPart, _ refusal: inout ExecutionRejection?) {
+            guard refusal == nil else { return }
+            do { try part.pass(toReset: next, change) } catch { refusal = error }
+        }
+    }
+
+    struct Yield: PartVisitor {
+        let next: ResetRun
+
+        func visit(_ part: some RunPart, _: inout Void) { part.yield(toReset: next) }
+    }
+
+    struct PassToSuccessor: PartVisitor {
+        let next: Successor
+
+        func visit(_ part: some RunPart, _ change: inout Change) { part.pass(toSuccessor: next, change) }
     }
 }

@@ -13,6 +13,8 @@ final class Successor {
     let failure: [UInt8]
     /// The signals that the previous Swift run left unread.
     var signals: [Temporal.WorkflowExecutionSignaledEventAttributes] = []
+    /// The command that continues the run as new may ask for it.
+    var versioningBehavior = Temporal.ContinueAsNewVersioningBehavior.unspecified
 
     init(
         state: ExecutionState, input: [UInt8], header: [UInt8], initiator: Temporal.ContinueAsNewInitiator,
@@ -28,13 +30,11 @@ final class Successor {
 
 extension RunStarts {
     func begin(_ successor: Successor, after former: Execution, _ change: inout Change) {
-        if !change.injectedBugs.forgetsCallbacks { former.callbacks.pass(toSuccessor: &successor.state) }
-        former.operations.passDeliveries(to: &successor.state)
         if former.outbox.messages.contains(where: { former.outbox.foreignHash(of: $0.content) != nil }) {
             engine.update(former, &change) { $0.outbox.separateRemote(&$1) }
         }
+        former.visitParts(Parts.PassToSuccessor(next: successor), &change)
         engine.update(engine.insert(successor.state, change), &change) { run, change in
-            if former.state.hasRemoteMessages { run.outbox.echo(former.outbox) }
             var request = successor.state.request
             request.input = successor.input
             request.header = successor.header
@@ -52,7 +52,6 @@ extension RunStarts {
             // The state keeps them.
             if !start.completionCallbacks.isEmpty, isTooLarge { start.completionCallbacks = [] }
             run.append(.workflowExecutionStartedEventAttributes(start), change)
-            if successor.initiator != .cronSchedule { run.slot.inherit(of: former, engine.rules) }
             for signal in successor.signals { run.append(.workflowExecutionSignaledEventAttributes(signal), change) }
             run.workflowTask.schedule(&change)
         }
@@ -82,7 +81,7 @@ struct RunChain {
             kept.searchAttributes = try? Temporal.SearchAttributes(decoding: start.searchAttributes)
             kept.searchAttributes?.clean([:], change.rules)
         }
-        var state = ExecutionState(
+        let state = ExecutionState(
             runID: run.makeRunID("", change), request: kept.kept, status: .running, startedMilliseconds: change.now,
             nextAttempt: 1,
             firstTaskMilliseconds: change.now + delay, firstRunID: run.state.firstRunID,
@@ -90,10 +89,7 @@ struct RunChain {
             parent: run.state.parent, root: run.state.root, lastCompletionResult: result,
             resetRequestID: run.state.resetRequestID,
             executionMilliseconds: change.now + delay,
-            function: run.state.function?.successor, resetPoints: run.reset.points)
-        run.signals.passIDs(toSuccessor: &state, change)
-        state.hasCorrectedChain = run.state.hasCorrectedChain
-        run.version.pass(toSuccessor: &state, initiator)
+            function: run.state.function?.successor, hasCorrectedChain: run.state.hasCorrectedChain)
         return Successor(
             state: state, input: request.input, header: request.header, initiator: initiator, failure: failure)
     }
@@ -196,9 +192,7 @@ struct RunChain {
         }
         let successor = makeSuccessor(next, attempt: 1, after: delay, .workflow, change)
         let behavior = change.rules.obeysAllFields ? asked.initialVersioningBehavior : .unspecified
-        if behavior != .unspecified {
-            run.version.pass(toSuccessor: &successor.state, .workflow, behavior)
-        }
+        successor.versioningBehavior = behavior
         run.successor = successor
         run.close(
             .continuedAsNew,

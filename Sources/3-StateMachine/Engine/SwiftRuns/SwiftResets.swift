@@ -15,6 +15,22 @@ extension SwiftPart {
         let eventID = run.append(event, change)
         run.state.replayUpdates(event, id: eventID)
     }
+
+    func pass(toReset next: ResetRun, _: borrowing Change) {
+        next.state.function = run.state.function?.successor
+        guard let function = run.state.function, let repair = next.resumed else { return }
+        next.state.function?.keyOrigins = function.keyOrigins.continued(
+            by: function.hasUniqueKeys ? run.state.runID : run.id.description, upTo: Int64(repair.keptKeyCount))
+    }
+
+    func obstacle(to _: Move) -> Move.Obstacle? {
+        run.isSwiftWorkflow ? .lasting("is a Swift workflow, which cannot move: let it end") : nil
+    }
+
+    /// The owner replays the checkpoints.
+    func replay(_: PastEvent) {}
+    /// A successor has its function from the beginning, because `continueAsNew` chooses its version.
+    func pass(toSuccessor _: Successor, _: borrowing Change) {}
 }
 
 extension Temporal.HistoryEvent {

@@ -82,22 +82,25 @@ package struct TimerPart: RunPart {
     func hasFired(_ timerID: String, _ rules: Rules) -> Bool {
         run.state.bufferedEvents.contains { $0.attributes?.firedTimerID.map { rules.isSame($0, timerID) } ?? false }
     }
-}
 
-extension ExecutionState {
-    /// Rebuilds the timers of a reset from an event before its point.
-    mutating func replayTimers(_ attributes: EventAttributes, id: Int64, at milliseconds: Int64) {
-        switch attributes {
+    func replay(_ past: PastEvent) {
+        let start = past.event.eventTime?.milliseconds ?? past.change.now
+        switch past.attributes {
         case .timerStartedEventAttributes(let timer):
-            timers.append(
+            run.state.timers.append(
                 PendingTimer(
-                    timerID: timer.timerID, startedEventID: id,
-                    fireMilliseconds: milliseconds.saturatingSum(timer.startToFireTimeout.milliseconds)))
-        case .timerFiredEventAttributes(let end): timers.removeAll { $0.startedEventID == end.startedEventID }
-        case .timerCanceledEventAttributes(let end): timers.removeAll { $0.startedEventID == end.startedEventID }
+                    timerID: timer.timerID, startedEventID: past.id,
+                    fireMilliseconds: start.saturatingSum(timer.startToFireTimeout.milliseconds)))
+        case .timerFiredEventAttributes(let end): run.state.timers.removeAll { $0.startedEventID == end.startedEventID }
+        case .timerCanceledEventAttributes(let end):
+            run.state.timers.removeAll { $0.startedEventID == end.startedEventID }
         default: return
         }
     }
+
+    func pass(toReset _: ResetRun, _: borrowing Change) {}
+    func pass(toSuccessor _: Successor, _: borrowing Change) {}
+    func obstacle(to _: Move) -> Move.Obstacle? { nil }
 }
 
 extension PendingTimer: Pending {

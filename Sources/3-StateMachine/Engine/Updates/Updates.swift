@@ -289,6 +289,14 @@ package struct UpdatePart: RunPart {
         let eventID = run.append(.workflowExecutionUpdateAdmitted(request: bytes, origin: .reapply), change)
         run.state.updates.append(WorkflowUpdate(request, admittedEventID: eventID))
     }
+
+    func replay(_ past: PastEvent) { run.state.replayUpdates(past.attributes, id: past.id) }
+
+    /// The new run gets the admitted updates by `inherit`, behind those that the reset applies again.
+    func pass(toReset _: ResetRun, _: borrowing Change) {}
+    func pass(toSuccessor _: Successor, _: borrowing Change) {}
+    /// The hold writes the admitted updates into the history.
+    func obstacle(to _: Move) -> Move.Obstacle? { nil }
 }
 
 extension ExecutionCommand.Start {

@@ -346,6 +346,16 @@ package struct WorkflowTaskPart: RunPart {
         }
         return task
     }
+
+    func replay(_ past: PastEvent) {
+        guard case .workflowTaskCompletedEventAttributes(let end) = past.attributes else { return }
+        run.state.previousStartedEventID = end.startedEventID
+    }
+
+    func obstacle(to _: Move) -> Move.Obstacle? { isStarted ? .taskAtWorker : nil }
+
+    func pass(toReset _: ResetRun, _: borrowing Change) {}
+    func pass(toSuccessor _: Successor, _: borrowing Change) {}
 }
 
 extension Temporal.RespondWorkflowTaskCompletedRequest {
@@ -384,10 +394,4 @@ extension Temporal.RespondWorkflowTaskCompletedRequest {
 
 extension PendingWorkflowTask {
     package var isStarted: Bool { startedIndex > 0 }
-}
-
-extension ExecutionState {
-    mutating func replayWorkflowTask(_ end: Temporal.WorkflowTaskCompletedEventAttributes) {
-        previousStartedEventID = end.startedEventID
-    }
 }

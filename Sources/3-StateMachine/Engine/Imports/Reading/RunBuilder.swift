@@ -3,16 +3,18 @@ import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralTemporalMessages
 
-/// Derives the state of an imported run, on an `Execution` that belongs to no machine.
+/// Derives the state of an imported run from its history and its description.
 struct RunBuilder {
     let transferred: TransferredRun
     let description: ForeignDescription
     let limits: RunLimits
-    let run: Execution
     private(set) var history: ForeignHistory
-    private(set) var check = HistoryCheck()
+    private var rebuild: Rebuild
     /// The time of the reset that has made the run, from which its timeouts count; 0 without one.
     private var resetMilliseconds: Int64 = 0
+
+    var run: Execution { rebuild.run }
+    var check: HistoryCheck { rebuild.check }
 
     var hasAttemptUnderWay: Bool {
         let hasTask = history.hadStartedTask || description.response.pendingWorkflowTask?.state == .started
@@ -52,29 +54,26 @@ struct RunBuilder {
                 initiatedEventID: start.parentInitiatedEventID, execution: parent, root: root)
             state.root = root
         }
-        run = Execution(id: RunID(group: .firstWorkflows, index: 0), state: state)
+        rebuild = Rebuild(state, isImport: true)
         (self.transferred, self.description, self.limits, self.history) = (transferred, description, limits, history)
         try requireValid(start)
     }
 
     mutating func build() throws(ImportRefusal) -> ExecutionState {
         let (isOfSwift, isRunning) = (run.state.isOfSwift, history.status == .running)
-        for event in history.events {
-            guard let attributes = event.attributes else { continue }
-            try check.take(attributes, id: event.eventID)
-            if !isOfSwift {
-                try check.link(attributes)
-            } else if isRunning || event.eventType.isOfWorkflowTask {
+        for event in history.events where event.attributes != nil {
+            // `Execution.obstacleToReset` keeps resets from replaying checkpoints, too.
+            let isCheckpoint = isOfSwift && event.eventID > 1 && event.eventType != .upsertWorkflowSearchAttributes
+            rebuild.take(event, change(at: event.milliseconds), onlyChecks: isCheckpoint)
+            if let flaw = rebuild.flaw { throw flaw }
+            if isOfSwift, isRunning || event.eventType.isOfWorkflowTask {
                 throw .obstacle("a running Swift workflow cannot be imported", at: event.eventID)
-            } else if event.eventID > 1, event.eventType != .upsertWorkflowSearchAttributes {
-                // Checkpoints have other links and limits. `Execution.obstacleToReset` keeps resets from replaying them.
-                continue
             }
-            replay(event, attributes)
+            if case .workflowTaskFailedEventAttributes(let end)? = event.attributes, end.cause == .resetWorkflow {
+                resetMilliseconds = event.milliseconds
+            }
         }
-        run.activities.didLoad()
-        run.timers.didLoad()
-        run.outbox.didLoad()
+        rebuild.finish()
         restoreRequest()
         restoreTimes()
         description.restoreVersion(of: run)
@@ -93,35 +92,6 @@ struct RunBuilder {
 
     private func change(at milliseconds: Int64) -> Change {
         Change(index: 0, now: milliseconds, entropy: 0, rules: .newest, conditions: .init())
-    }
-
-    private mutating func replay(_ event: Temporal.HistoryEvent, _ attributes: EventAttributes) {
-        let time = event.milliseconds
-        ExternalPayloads(run: run).count(in: attributes)
-        switch attributes {
-        case .workflowExecutionSignaledEventAttributes(let signal):
-            return run.signals.remember(signal.requestID, change(at: time))
-        // A running run with an open operation is refused, and an ended one must not call its handler again.
-        case .nexusOperationScheduledEventAttributes: return
-        default: run.state.replay(event, now: time)
-        }
-        switch attributes {
-        case .workflowTaskCompletedEventAttributes(let end):
-            if var versioning = run.version.current {
-                versioning.taskVersion = versioning.version
-                run.version.begin(with: versioning)
-            }
-            run.reset.addPoint(
-                .init(binaryChecksum: end.binaryChecksum, workerVersionStamp: end.workerVersion), event.eventID,
-                change(at: time))
-        case .workflowTaskFailedEventAttributes(let end) where end.cause == .resetWorkflow: resetMilliseconds = time
-        case .workflowExecutionOptionsUpdatedEventAttributes(let options):
-            if let priority = options.priority { run.state.request.priority = priority }
-        default:
-            run.pause.follow(attributes, at: time)
-            // The end of a child may reach the run of a reset without its start.
-            if let child = attributes.endedChild { _ = run.outbox.remove(initiatedBy: child) }
-        }
     }
 
     private func restoreRequest() {

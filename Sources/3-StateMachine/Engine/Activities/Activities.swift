@@ -351,4 +351,12 @@ package struct ActivityPart: RunPart {
             // Scheduled by the same completion: its id is known by counting.
             || schedulesMore && scheduledEventID > run.history.count
     }
+
+    var invariants: KeyValuePairs<String, Bool> {
+        [
+            "an ended run has no open activity": run.isRunning || isEmpty,
+            "each activity has its own event": run.hasEach(open.map(\.scheduledEventID)),
+            "attempts count from 1": open.allSatisfy { $0.attempt >= 1 },
+        ]
+    }
 }

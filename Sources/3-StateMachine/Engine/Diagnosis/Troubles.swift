@@ -79,6 +79,10 @@ package struct TroublePart: RunPart {
     func pass(toReset _: ResetRun, _: borrowing Change) {}
     func pass(toSuccessor _: Successor, _: borrowing Change) {}
     func obstacle(to _: Move) -> Move.Obstacle? { nil }
+
+    var invariants: KeyValuePairs<String, Bool> {
+        ["an ended run has no trouble": run.isRunning || run.state.trouble == nil]
+    }
 }
 
 extension Trouble {

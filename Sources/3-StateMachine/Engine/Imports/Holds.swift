@@ -68,6 +68,14 @@ package struct HoldPart: RunPart {
     func pass(toReset _: ResetRun, _: borrowing Change) {}
     func pass(toSuccessor _: Successor, _: borrowing Change) {}
     func obstacle(to _: Move) -> Move.Obstacle? { nil }
+
+    var invariants: KeyValuePairs<String, Bool> {
+        [
+            "the cached hold is that of the state": run.isHeld == (run.state.hold != nil),
+            "a held run is open, and no worker has its task": !run.isHeld
+                || run.isRunning && !run.workflowTask.isStarted,
+        ]
+    }
 }
 
 extension OutgoingMessage {

@@ -227,6 +227,14 @@ package struct ChildPart: RunPart {
     /// The parent close policies apply at the end of each run.
     func pass(toSuccessor _: Successor, _: borrowing Change) {}
     func obstacle(to _: Move) -> Move.Obstacle? { nil }
+
+    var invariants: KeyValuePairs<String, Bool> {
+        [
+            "an ended run awaits no child": run.isRunning || open.isEmpty,
+            "each child has its own event": run.hasEach(open.map(\.initiatedEventID)),
+            "a started child has a run id": open.allSatisfy { $0.startedEventID == 0 || !$0.execution.runID.isEmpty },
+        ]
+    }
 }
 
 extension Temporal.StartChildWorkflowExecutionCommandAttributes {

@@ -180,6 +180,17 @@ package struct OutboxPart: RunPart {
             run.state.outbox[index].function = functions.first { $0.type == child.workflowType?.name }?.state
         }
     }
+
+    var invariants: KeyValuePairs<String, Bool> {
+        [
+            "no event has two messages": run.hasEach(
+                run.state.undeliveredMessages.map(\.initiatedEventID).filter { $0 > 0 }),
+            "each remote message has its own id": Set(remote.map(\.key.id)).count == remote.count,
+            "remote messages are for other shards": remote.allSatisfy {
+                run.namespace?.owns($0.key.receiverHash) != true
+            },
+        ]
+    }
 }
 
 extension Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes: RunNaming {}

@@ -127,6 +127,14 @@ package struct SignalPart: RunPart {
     }
 
     func obstacle(to _: Move) -> Move.Obstacle? { nil }
+
+    var invariants: KeyValuePairs<String, Bool> {
+        [
+            "each time is that of a request id": run.state.signalMilliseconds.count <= run.state.signalRequestIDs.count,
+            "the inherited ids are among the known ones": run.state.inheritedSignalCount
+                <= run.state.signalRequestIDs.count,
+        ]
+    }
 }
 
 extension Temporal.SignalWorkflowExecutionRequest {

@@ -125,6 +125,13 @@ package struct CallbackPart: RunPart {
 
     /// An import refuses a run whose callers wait.
     func replay(_: PastEvent) {}
+
+    var invariants: KeyValuePairs<String, Bool> {
+        [
+            "no caller hears of the end of a running run": !run.isRunning
+                || all.allSatisfy { $0.state == .standby || !$0.updateID.isEmpty }
+        ]
+    }
 }
 
 extension Deliveries {

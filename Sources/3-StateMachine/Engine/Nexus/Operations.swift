@@ -192,6 +192,13 @@ package struct OperationPart: RunPart {
         }
         return input.isEmpty ? NexusOutcome.nullPayload : input
     }
+
+    var invariants: KeyValuePairs<String, Bool> {
+        [
+            "each operation has its own event": run.hasEach(open.map(\.scheduledEventID)),
+            "an ended run only cancels operations": run.isRunning || open.allSatisfy { $0.cancellation != nil },
+        ]
+    }
 }
 
 extension ExecutionMachine {

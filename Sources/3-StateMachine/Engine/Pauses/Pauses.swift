@@ -86,6 +86,10 @@ package struct PausePart: RunPart {
     func pass(toReset _: ResetRun, _: borrowing Change) {}
     func pass(toSuccessor _: Successor, _: borrowing Change) {}
     func obstacle(to _: Move) -> Move.Obstacle? { nil }
+
+    var invariants: KeyValuePairs<String, Bool> {
+        ["only the last pause may be unfinished": run.state.pauses.dropLast().allSatisfy(\.isOver)]
+    }
 }
 
 extension Temporal.PauseWorkflowExecutionRequest: RunNaming {}

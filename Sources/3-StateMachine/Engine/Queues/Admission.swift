@@ -225,6 +225,13 @@ package struct SlotPart: RunPart {
     /// An imported run takes its slot at its release.
     func replay(_: PastEvent) {}
     func obstacle(to _: Move) -> Move.Obstacle? { nil }
+
+    var invariants: KeyValuePairs<String, Bool> {
+        [
+            "a run that waits for a slot has no task": phase != .waiting || run.workflowTask.phase == .idle,
+            "no freed slot is left uncounted": run.slotMemory.freed.isEmpty,
+        ]
+    }
 }
 
 extension Execution {

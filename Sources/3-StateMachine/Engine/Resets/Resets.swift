@@ -336,6 +336,16 @@ package struct ResetPart: RunPart {
 
     /// Reset points that a run keeps. The oldest is dropped first.
     static var resetPointCountMax: Int { 20 }
+
+    var invariants: KeyValuePairs<String, Bool> {
+        [
+            "a reset keeps a sound history (\(run.resetMemory ?? ""))": run.resetMemory == nil,
+            "the last build has a reset point": buildNumber <= points.count,
+            "origins are in order": zip(run.state.origins, run.state.origins.dropFirst()).allSatisfy {
+                $0.end < $1.end
+            },
+        ]
+    }
 }
 
 extension EventAttributes {

@@ -26,8 +26,9 @@ extension ExecutionMachine {
 }
 
 extension Execution {
-    /// Compares the run with what a node would make of it after a restart.
+    /// Checks the invariants of the parts, and compares the run with what a node would make of it after a restart.
     fileprivate var inconsistency: String? {
+        if let broken = reduceParts(nil, Parts.BrokenInvariant()) { return "it does not hold that \(broken)" }
         let loaded = Execution(id: id, state: wholeState)
         (loaded.history, loaded.namespace) = (history, namespace)
         loaded.refreshByteCount()
@@ -42,4 +43,11 @@ extension Execution {
 
 private func difference<Figure: Equatable>(_ name: String, _ kept: Figure, _ derived: Figure) -> String? {
     kept == derived ? nil : "\(name) is \(kept), but the state gives \(derived)"
+}
+
+extension Execution {
+    /// Whether these are different events of the history.
+    func hasEach(_ eventIDs: [Int64]) -> Bool {
+        Set(eventIDs).count == eventIDs.count && eventIDs.allSatisfy { $0 > 0 && $0 <= history.count }
+    }
 }

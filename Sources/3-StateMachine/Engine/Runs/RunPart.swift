@@ -39,6 +39,8 @@ protocol RunPart {
     func didClose(_ change: borrowing Change)
     /// Takes a stray that `isInSums` out of the engine's totals. Its state stays as it is.
     func didDrop(in engine: ExecutionMachine)
+    /// What has to hold after each entry. Traces and the simulator check it, and no node does.
+    var invariants: KeyValuePairs<String, Bool> { get }
 }
 
 extension RunPart {
@@ -54,6 +56,7 @@ extension RunPart {
     func didChange(in _: ExecutionMachine, _: inout Change) {}
     func didClose(_: borrowing Change) {}
     func didDrop(in _: ExecutionMachine) {}
+    var invariants: KeyValuePairs<String, Bool> { [:] }
 }
 
 /// Visits each part of a run. A closure cannot be generic, and would need existentials.
@@ -178,5 +181,11 @@ enum Parts {
         let next: Successor
 
         func visit(_ part: some RunPart, _ change: inout Change) { part.pass(toSuccessor: next, change) }
+    }
+
+    struct BrokenInvariant: PartVisitor {
+        func visit(_ part: some RunPart, _ broken: inout String?) {
+            broken = broken ?? part.invariants.first { !$0.value }?.key
+        }
     }
 }

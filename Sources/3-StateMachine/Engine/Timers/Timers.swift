@@ -101,6 +101,13 @@ package struct TimerPart: RunPart {
     func pass(toReset _: ResetRun, _: borrowing Change) {}
     func pass(toSuccessor _: Successor, _: borrowing Change) {}
     func obstacle(to _: Move) -> Move.Obstacle? { nil }
+
+    var invariants: KeyValuePairs<String, Bool> {
+        [
+            "an ended run has no timer": run.isRunning || isEmpty,
+            "each timer has its own event": run.hasEach(open.map(\.startedEventID)),
+        ]
+    }
 }
 
 extension PendingTimer: Pending {

@@ -297,6 +297,15 @@ package struct UpdatePart: RunPart {
     func pass(toSuccessor _: Successor, _: borrowing Change) {}
     /// The hold writes the admitted updates into the history.
     func obstacle(to _: Move) -> Move.Obstacle? { nil }
+
+    var invariants: KeyValuePairs<String, Bool> {
+        [
+            "each update has its own id": Set(all.map { UTF8Key($0.updateID) }).count == all.count,
+            "an update is accepted before it is completed": all.allSatisfy {
+                $0.completedEventID == 0 || (1..<$0.completedEventID).contains($0.acceptedEventID)
+            },
+        ]
+    }
 }
 
 extension ExecutionCommand.Start {

@@ -356,6 +356,15 @@ package struct WorkflowTaskPart: RunPart {
 
     func pass(toReset _: ResetRun, _: borrowing Change) {}
     func pass(toSuccessor _: Successor, _: borrowing Change) {}
+
+    var invariants: KeyValuePairs<String, Bool> {
+        [
+            "only a running workflow of workers has a task": phase == .idle || run.isRunning && !run.isSwiftWorkflow,
+            "a running run buffers events only during a task": !run.isRunning || isStarted
+                || run.state.bufferedEvents.isEmpty,
+            "the last completed task is in the history": previousStartedEventID <= run.history.count,
+        ]
+    }
 }
 
 extension Temporal.RespondWorkflowTaskCompletedRequest {

@@ -16332,7 +16332,7 @@ const ProtobufCEnumDescriptor raftoral__engine__activity_outcome__descriptor =
   raftoral__engine__activity_outcome__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCEnumValue raftoral__engine__message_outcome__enum_values_by_number[7] =
+static const ProtobufCEnumValue raftoral__engine__message_outcome__enum_values_by_number[8] =
 {
   { "MESSAGE_OUTCOME_UNSPECIFIED", "RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_UNSPECIFIED", 0 },
   { "MESSAGE_OUTCOME_DONE", "RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_DONE", 1 },
@@ -16341,11 +16341,12 @@ static const ProtobufCEnumValue raftoral__engine__message_outcome__enum_values_b
   { "MESSAGE_OUTCOME_ALREADY_EXISTS", "RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_ALREADY_EXISTS", 4 },
   { "MESSAGE_OUTCOME_INVALID_OVERRIDE", "RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_INVALID_OVERRIDE", 5 },
   { "MESSAGE_OUTCOME_CONTINUED", "RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_CONTINUED", 6 },
+  { "MESSAGE_OUTCOME_REFUSED", "RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_REFUSED", 7 },
 };
 static const ProtobufCIntRange raftoral__engine__message_outcome__value_ranges[] = {
-{0, 0},{0, 7}
+{0, 0},{0, 8}
 };
-static const ProtobufCEnumValueIndex raftoral__engine__message_outcome__enum_values_by_name[7] =
+static const ProtobufCEnumValueIndex raftoral__engine__message_outcome__enum_values_by_name[8] =
 {
   { "MESSAGE_OUTCOME_ALREADY_EXISTS", 4 },
   { "MESSAGE_OUTCOME_CONTINUED", 6 },
@@ -16353,6 +16354,7 @@ static const ProtobufCEnumValueIndex raftoral__engine__message_outcome__enum_val
   { "MESSAGE_OUTCOME_INVALID_OVERRIDE", 5 },
   { "MESSAGE_OUTCOME_NAMESPACE_NOT_FOUND", 3 },
   { "MESSAGE_OUTCOME_NOT_FOUND", 2 },
+  { "MESSAGE_OUTCOME_REFUSED", 7 },
   { "MESSAGE_OUTCOME_UNSPECIFIED", 0 },
 };
 const ProtobufCEnumDescriptor raftoral__engine__message_outcome__descriptor =
@@ -16362,9 +16364,9 @@ const ProtobufCEnumDescriptor raftoral__engine__message_outcome__descriptor =
   "MessageOutcome",
   "Raftoral__Engine__MessageOutcome",
   "raftoral.engine",
-  7,
+  8,
   raftoral__engine__message_outcome__enum_values_by_number,
-  7,
+  8,
   raftoral__engine__message_outcome__enum_values_by_name,
   1,
   raftoral__engine__message_outcome__value_ranges,

@@ -151,6 +151,8 @@ public enum MessageOutcome: ProtobufEnum {
     case invalidOverride
     /// The child has a later run, so the adoption is sent again for that run.
     case continued
+    /// From protocol level 9 on: a child cannot start, although its id is free.
+    case refused
     /// Of a later version of the contract.
     case unrecognized(Int32)
 
@@ -163,6 +165,7 @@ public enum MessageOutcome: ProtobufEnum {
         case 4: self = .alreadyExists
         case 5: self = .invalidOverride
         case 6: self = .continued
+        case 7: self = .refused
         default: self = .unrecognized(rawValue)
         }
     }
@@ -176,6 +179,7 @@ public enum MessageOutcome: ProtobufEnum {
         case .alreadyExists: 4
         case .invalidOverride: 5
         case .continued: 6
+        case .refused: 7
         case .unrecognized(let number): number
         }
     }

@@ -155,10 +155,14 @@ package struct Deliveries {
             runID: change.makeRunID(parent.execution.runID + "child \(parent.initiatedEventID)"), request: request,
             parent: parent, former: change.former, function: message.function, inherited: inherited)
         do { _ = try engine.versioning(for: start) } catch { return MessageAnswer(outcome: .invalidOverride) }
-        guard case .started(_, let runID, _, _)? = try? engine.starts.apply(start, &change) else {
+        do {
+            if case .started(_, let runID, _, _) = try engine.starts.apply(start, &change) {
+                return MessageAnswer(outcome: .done, runID: runID)
+            }
+        } catch .alreadyStarted, .alreadyEnded {
             return MessageAnswer(outcome: .alreadyExists)
-        }
-        return MessageAnswer(outcome: .done, runID: runID)
+        } catch {}
+        return MessageAnswer(outcome: engine.rules.namesRefusalsOfChildren ? .refused : .alreadyExists)
     }
 
     func deliver(_ closed: ParentClosed, from parent: ParentExecution, _ change: inout Change) {

@@ -12,4 +12,6 @@ extension Rules {
     package var controlsActivitiesTogether: Bool { isLevel9 }
     /// A Swift workflow can cancel an activity or a child that it has asked for.
     var withdrawsDelegations: Bool { isLevel9 }
+    /// A parent hears that its child's id is taken only if it is, and a full cluster refuses no child. Before: each refusal said so.
+    var namesRefusalsOfChildren: Bool { isLevel9 }
 }

@@ -111,7 +111,9 @@ package struct RunStarts {
     ) throws(ExecutionRejection) -> ExecutionResult? {
         if start.request.terminatesExisting {
             if start.parent == nil { try engine.scope.requireQuota(isReplacement: true) }
-            try engine.requireCapacity(replacing: 1, change)
+            if start.parent == nil || !engine.rules.namesRefusalsOfChildren {
+                try engine.requireCapacity(replacing: 1, change)
+            }
             try start.requireRoomForUpdate(change)
             engine.update(run, &change) { $0.terminate(because: "TerminateIfRunning WorkflowIdReusePolicy", &$1) }
             return nil

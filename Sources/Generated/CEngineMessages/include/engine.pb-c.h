@@ -197,7 +197,11 @@ typedef enum _Raftoral__Engine__MessageOutcome {
   /*
    * the child has a later run, so the adoption is sent again for that run
    */
-  RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_CONTINUED = 6
+  RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_CONTINUED = 6,
+  /*
+   * from protocol level 9 on: a child cannot start, although its id is free
+   */
+  RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_REFUSED = 7
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__MESSAGE_OUTCOME)
 } Raftoral__Engine__MessageOutcome;
 

@@ -183,4 +183,11 @@ final class RouterTests: XCTestCase {
         }
         XCTAssertEqual(try member.describeQueue(namespace: "new").message, "no queue")
     }
+
+    func test_movedIsACaseAndNoSentence() {
+        var reworded = GRPCStatus.moved
+        reworded.message = "try again"
+        XCTAssertTrue(reworded.isMoved)
+        XCTAssertFalse(GRPCStatus(.unavailable, GRPCStatus.moved.message).isMoved)
+    }
 }

@@ -23,7 +23,7 @@ public enum GRPCCode: UInt8, Error, Sendable, CaseIterable {
 
 /// How a call ended. Thrown and returned where a call can fail.
 public struct GRPCStatus: Error, Equatable, Sendable, CustomStringConvertible {
-    /// What a client knows of a failure beyond its code. It is not sent, and statuses that differ only in it are equal.
+    /// What this process knows of a failure beyond its code. It is not sent, and statuses that differ only in it are equal.
     package enum Cause: Sendable {
         case other
         /// The server was not reached, or the connection broke during the call.
@@ -31,6 +31,8 @@ public struct GRPCStatus: Error, Equatable, Sendable, CustomStringConvertible {
         /// The server accepted the connection, but TLS or HTTP/2 did not begin.
         case handshake
         case unknownNamespace
+        /// The group does not own the namespace or the run now. Between nodes a `Detour` says so.
+        case moved
     }
 
     public var code: GRPCCode
@@ -45,7 +47,7 @@ public struct GRPCStatus: Error, Equatable, Sendable, CustomStringConvertible {
 
     public init(_ code: GRPCCode, _ message: String = "") { self.init(code: code, message: message) }
 
-    init(unavailable cause: Cause, _ message: String) {
+    package init(unavailable cause: Cause, _ message: String) {
         self.init(code: .unavailable, message: message)
         self.cause = cause
     }

@@ -100,10 +100,10 @@ extension CallRouting {
 extension GRPCStatus {
     /// This group does not own the namespace now, and it is safe to repeat the call. The node that the client has called does that.
     package static var moved: GRPCStatus {
-        GRPCStatus(.unavailable, "the namespace is moving to another group: try again in a moment")
+        GRPCStatus(unavailable: .moved, "the namespace is moving to another group: try again in a moment")
     }
 
-    package var isMoved: Bool { self == .moved }
+    package var isMoved: Bool { cause == .moved }
 }
 
 extension ServiceCall {

@@ -28,7 +28,9 @@ extension Workflows {
             _ in
             request
         } completion: { result in
-            if case .failure(let status) = result { return call.failAsUnavailableEverywhere(status.message) }
+            if case .failure(let status) = result {
+                return status.isMoved ? call.failAsMoved() : call.failAsUnavailableEverywhere(status.message)
+            }
             guard
                 let shards = try? result.get().map({
                     try VersionDescription(decoding: $0.answer.queues).versionTaskQueues

@@ -122,8 +122,9 @@ scripts/generators/page-files.sh >"$fresh/page_files.c"
 place "$fresh" Sources/2-Server/Page page_files.c
 
 mkdir "$fresh/methods"
-python3 -B scripts/messages/methods.py "$fresh/descriptors.bin" proto/methods.toml >"$fresh/methods/Methods.swift"
+python3 -B scripts/messages/methods.py "$fresh/descriptors.bin" proto/methods.toml "$fresh/ShardRoutes.swift" >"$fresh/methods/Methods.swift"
 place "$fresh/methods" $generated/Messages Methods.swift
+place "$fresh" Sources/4-Services/Features/Generated ShardRoutes.swift
 mkdir "$fresh/commands"
 python3 -B scripts/messages/commands.py $generated/EngineMessages >"$fresh/commands/CommandSwitches.swift"
 python3 -B scripts/messages/events.py $generated/TemporalMessages/history.pb.swift >"$fresh/commands/EventTypes.swift"

@@ -138,9 +138,9 @@ final class RouterTests: XCTestCase {
     func test_theNamespaceOfATokenNeedsItsRole() throws {
         let member = try Member(try makeLoop())
         typealias Request = Temporal.RespondActivityTaskCompletedRequest
-        member.router.serve { (call, request: Request) in call.fail(.aborted, request.namespace) }.addNamespace = {
-            $2(Request(namespace: String(decoding: $1.taskToken, as: UTF8.self)))
-        }
+        member.router.serve { (call, request: Request) in call.fail(.aborted, request.namespace) }.namespaceOfTask = (
+            { $2(String(decoding: $1.taskToken, as: UTF8.self)) }, { $0.namespace = $1 }
+        )
         member.router.open(access: AccessControl(.init(policy: try AccessPolicy(parsing: "anyone worker:shop"))))
         XCTAssertEqual(
             try member.ask(Request.methodPath, Request(taskToken: Array("shop".utf8)).encoded()).message, "shop")
@@ -189,5 +189,17 @@ final class RouterTests: XCTestCase {
         reworded.message = "try again"
         XCTAssertTrue(reworded.isMoved)
         XCTAssertFalse(GRPCStatus(.unavailable, GRPCStatus.moved.message).isMoved)
+    }
+
+    func test_aShardRouteHoldsForAMethodThatIsServedLater() throws {
+        let member = try Member(try makeLoop())
+        member.router.rangeOfName = { _ in HashRange(first: 0, last: 7) }
+        member.router.declare(ShardRoute<DescribeWorkflowRequest>.one { _ in .hash(8) })
+        member.router.serve { (call, _: DescribeWorkflowRequest) in call.fail(.notFound, "not in this shard") }
+        var failure: GRPCStatus?
+        member.router.call(DescribeWorkflowRequest(), timeout: nil) {
+            if case .failure(let status) = $0 { failure = status }
+        }
+        XCTAssertEqual(failure?.isMoved, true)
     }
 }

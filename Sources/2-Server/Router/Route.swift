@@ -34,17 +34,11 @@ package final class Route<Request: MethodRequest> {
     package var refuse: ((any ServiceCall, RequestRefusal, [UInt8]) -> Void)?
     /// Gets the leader's encoded answer when the caller has gone meanwhile.
     package var abandon: (([UInt8]) -> Void)?
-    /// Completes a request that names no namespace, before the caller's role is checked.
-    package var addNamespace: ((any ServiceCall, Request, _ then: @escaping (Request) -> Void) -> Void)?
-    /// Completes such a request with the name that another group has found.
-    package var setNamespace: ((inout Request, String) -> Void)?
-    /// Nil: the home of a spread namespace answers.
-    package var shardKey: ((Request) -> ShardKey)?
-    /// Takes a call for a spread namespace at the node that has got it, which may have no shard. A call with a target of its own
-    /// reaches the handler instead.
-    package var whenSpread: ((any ServiceCall, Request) -> Void)?
-    /// The method is no read, but is meant for all shards, and is safe to repeat. So one shard's answer does not end it after a halving.
-    package var changesAllShards = false
+    /// Completes a report that names no namespace, before the caller's role is checked. `find` gives an empty name unless this
+    /// node's group has the task.
+    package var namespaceOfTask:
+        (find: (any ServiceCall, Request, @escaping (String) -> Void) -> Void, set: (inout Request, String) -> Void)?
+    var shards = ShardRoute<Request>.home
     /// For a call over the wire that has no deadline. Nil: the handler ends its waits itself, or is meant to keep waiting.
     package var timeoutMilliseconds: UInt64?
 

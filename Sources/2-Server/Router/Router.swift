@@ -66,6 +66,8 @@ package final class Router {
     private var methods = Dictionary(uniqueKeysWithValues: Method.all.map { ($0.path, $0) })
     /// `Route<Request>` by the type of the request.
     private var routes: [ObjectIdentifier: AnyObject] = [:]
+    /// The `ShardRoute` of each path that is declared before it is served.
+    var earlyShardRoutes: [String: Any] = [:]
     /// Of the unary methods, by path.
     private var encodedRoutes: [String: (Router, any ServiceCall, UnsafeRawBufferPointer) -> Void] = [:]
     /// By path.
@@ -93,6 +95,9 @@ package final class Router {
     > {
         let route = Route(claim(Request.methodPath), handler)
         routes[ObjectIdentifier(Request.self)] = route
+        if let shards = earlyShardRoutes.removeValue(forKey: Request.methodPath) as? ShardRoute<Request> {
+            route.shards = shards
+        }
         let check = requestCheck(route.method.path)
         // The calls that go to the leader, such as polls, cause no event in their caller's name.
         let causesEvents = route.method.audit != .none && route.method.node == .any
@@ -124,19 +129,15 @@ package final class Router {
         if let refusal = check?(bytes) { return route.refuse(call, refusal, bytes) }
         do throws(DecodingFailure) {
             let request = try Request(decoding: bytes)
-            guard let addNamespace = route.addNamespace, request.requestedNamespace.isEmpty else {
+            guard route.namespaceOfTask != nil, request.requestedNamespace.isEmpty else {
                 return admit(call, request, route, byteCount: bytes.count)
             }
-            let proceed = { [self, byteCount = bytes.count] (named: Request) in
+            findNamespace(of: request, for: call) { [self, byteCount = bytes.count] name in
+                var named = request
+                route.namespaceOfTask?.set(&named, name)
                 // A refusal must not tell the name of another tenant's namespace.
                 let isOwn = caller(of: call, has: route.method.role, in: named.namespaceName)
                 admit(call, isOwn ? named : request, route, byteCount: byteCount)
-            }
-            guard isAmongGroups else { return addNamespace(call, request, proceed) }
-            findNamespace(of: request, for: call) { name in
-                var named = request
-                route.setNamespace?(&named, name)
-                proceed(named)
             }
         } catch {
             if case .invalidText = error.reason, let request = rewriteTexts(route.method.path, Array(bytes)),
@@ -158,7 +159,9 @@ package final class Router {
             return routeToGroup(timed(call, route), request, route, byteCount: byteCount)
         }
         if route.countsForQuota, !call.isRepeated, !admission.tenants.charge(call, to: request.namespaceName) { return }
-        dispatch(timed(guarded(unrouted(call, request, route), route), route), request, route, byteCount: byteCount)
+        dispatch(
+            timed(guarded(watchingForHalving(call, request, route), route), route), request, route, byteCount: byteCount
+        )
     }
 
     @inline(__always)
@@ -314,7 +317,7 @@ package final class Router {
             if typed.method.group == .namespace, groups != nil {
                 call.onMoved = { [weak self] in self?.routeToGroup($0, request, typed, by: routing) }
             }
-            dispatch(guarded(unrouted(call, request, typed), typed), request, typed)
+            dispatch(guarded(watchingForHalving(call, request, typed), typed), request, typed)
         }
         return { call.giveUp(GRPCStatus(.cancelled, "the caller was cancelled")) }
     }

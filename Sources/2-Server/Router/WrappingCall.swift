@@ -29,3 +29,45 @@ extension WrappingCall {
     package func forbidRepetition() { wrapped.forbidRepetition() }
     package func respond(_ bytes: [UInt8]) { wrapped.respond(bytes) }
 }
+
+package enum CallOutcome {
+    case answer([UInt8])
+    case failure(GRPCStatus, StatusDetails?)
+
+    /// Nil for an answer.
+    package var status: GRPCStatus? { if case .failure(let status, _) = self { status } else { nil } }
+
+    package func give(to call: any ServiceCall) {
+        switch self {
+        case .answer(let bytes): call.respond(bytes)
+        case .failure(let status, let details): call.fail(status, details: details)
+        }
+    }
+}
+
+/// A call whose outcome passes a closure. If that returns nil, the caller gets the outcome as it is.
+package final class AmendedCall: WrappingCall {
+    package let wrapped: any ServiceCall
+    /// False after `forbidRepetition`.
+    package private(set) var isRepeatable = true
+    private let amend: (CallOutcome, AmendedCall) -> CallOutcome?
+
+    package init(_ call: any ServiceCall, _ amend: @escaping (CallOutcome, AmendedCall) -> CallOutcome?) {
+        (wrapped, self.amend) = (call, amend)
+    }
+
+    package var isRepeated: Bool { wrapped.isRepeated }
+    package func postpones(answerByteCount: Int) -> Bool { wrapped.postpones(answerByteCount: answerByteCount) }
+    package func respond(_ bytes: [UInt8]) { end(with: .answer(bytes)) }
+    package func fail(_ status: GRPCStatus, details: StatusDetails?) { end(with: .failure(status, details)) }
+    package func fail(_ status: GRPCStatus) {
+        amend(.failure(status, nil), self)?.give(to: wrapped) ?? wrapped.fail(status)
+    }
+
+    package func forbidRepetition() {
+        isRepeatable = false
+        wrapped.forbidRepetition()
+    }
+
+    private func end(with outcome: CallOutcome) { (amend(outcome, self) ?? outcome).give(to: wrapped) }
+}

@@ -31,7 +31,7 @@ public final class Node {
         Diagnosis.self,
         ImportCalls.self,
         LegacyState.self,
-        ShardKeys.self,
+        Shards.self,
     ]
 
     /// Replaced, like `workflows`, when the node changes its group.

@@ -18,6 +18,7 @@ package final class Workflows: GroupService {
     package let machine: EngineMachine
     package let runs: Runs
     package let zones: ZoneLoader
+    package internal(set) var lobbies: Lobbies?
     package var nexusQueues: (any FeatureQueues)?
     /// For workflows that clients start without one. Only the test server sets it.
     package var defaultExecutionTimeout: Temporal.Duration?

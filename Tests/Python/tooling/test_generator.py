@@ -94,12 +94,17 @@ def test_a_field_that_cannot_be_always_sent_is_refused(generate, rule, problem):
         ('Buy = { role = "admin" }', "does not say how it is audited"),
         ('all = { audit = "none" }\nBuy = { role = "admin" }', "has the column 'audit'"),
         ('Buy = { role = "reader", audit = "none" }\nSell = { role = "reader" }', "has no rpc Sell"),
+        ('Buy = { role = "reader", audit = "none", namespace = "existing" }', "Buy does not say which shard answers it"),
+        ('Buy = { role = "reader", audit = "none", group = "namespace", shard = "any" }', "Buy does not say which shard answers it"),
+        ('Buy = { role = "reader", audit = "none", namespace = "existing", shard = "by id" }', "has no id 'id' in its request"),
+        ('Buy = { role = "reader", audit = "none", shard = "home" }', "remove `shard`"),
+        ('all = { shard = "home" }', "has the column 'shard'"),
     ],
 )
 def test_each_method_needs_its_own_role(generate, tmp_path, rows, problem):
     generate("message Order {}\nservice Shop { rpc Buy(Order) returns (Order); }")
     (tmp_path / "methods.toml").write_text(f'["some.Shop"]\n{rows}\n')
-    command = [sys.executable, GENERATOR / "methods.py", tmp_path / "descriptors", tmp_path / "methods.toml"]
+    command = [sys.executable, GENERATOR / "methods.py", tmp_path / "descriptors", tmp_path / "methods.toml", tmp_path / "Routes.swift"]
     result = subprocess.run(command, capture_output=True, text=True, check=False)
     assert result.returncode == 1 and problem in result.stderr
 

@@ -7,12 +7,11 @@ import RaftoralTransport
 protocol RoutedRequest: AnyObject {
     var method: Method { get }
     var namespaceName: String { get }
-    /// As `Route.changesAllShards`.
+    /// As `ShardRoute.changesAll`.
     var changesAllShards: Bool { get }
     func encoded() -> [UInt8]
     /// As `Route.screen`.
     func screen(_ call: any ServiceCall) -> Bool
-    /// As `Route.whenSpread`.
     func serveSpread(_ call: any ServiceCall)
     /// Takes the steps within the group that answers.
     /// - Parameter byteCount: nil for a call that does not wait for admission.
@@ -43,7 +42,7 @@ final class TypedRequest<Request: MethodRequest>: RoutedRequest {
 
     var method: Method { route.method }
     var namespaceName: String { request.namespaceName }
-    var changesAllShards: Bool { route.changesAllShards }
+    var changesAllShards: Bool { route.shards.changesAll }
 
     /// As the method's row says. Precondition: it does not say `own`.
     var target: GroupTarget {
@@ -58,15 +57,14 @@ final class TypedRequest<Request: MethodRequest>: RoutedRequest {
 
     func screen(_ call: any ServiceCall) -> Bool { route.screen?(call, request) ?? true }
 
-    func serveSpread(_ call: any ServiceCall) { route.whenSpread?(call, request) }
+    func serveSpread(_ call: any ServiceCall) { route.shards.serveSpread(call, request) }
 
     func dispatch(_ call: any ServiceCall, by router: Router, byteCount: Int?) {
         router.dispatch(router.guarded(call, route), request, route, byteCount: byteCount)
     }
 
     func findNamespace(for call: any ServiceCall, _ body: @escaping (String) -> Void) {
-        guard let addNamespace = route.addNamespace else { return body("") }
-        addNamespace(call, request) { body($0.requestedNamespace) }
+        route.namespaceOfTask?.find(call, request, body) ?? body("")
     }
 }
 

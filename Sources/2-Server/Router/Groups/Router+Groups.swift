@@ -72,7 +72,9 @@ extension Router {
     package func findNamespace<Request: MethodRequest>(
         of report: Request, for call: any ServiceCall, _ body: @escaping (String) -> Void
     ) {
-        guard let groups else { return body("") }
+        guard isAmongGroups, let groups else {
+            return route(of: Request.self)?.namespaceOfTask?.find(call, report, body) ?? body("")
+        }
         let request = FindTaskRequest(method: Request.methodPath, request: report.encoded())
         TaskSearch(request, for: call, self, patience: groups.patience, completion: body)
             .begin(in: [.firstWorkflows] + groups.directory.groups)
@@ -103,13 +105,8 @@ extension Router {
         let typed = TypedRequest(request, route)
         let followsRow = routing == nil
         var routing = routing ?? CallRouting(typed.target)
-        if followsRow, !routing.namespace.isEmpty {
-            if route.whenSpread != nil {
-                guard shards(of: routing.namespace)[0].range.isWhole else { return typed.serveSpread(call) }
-                routing.shardNeed = .wholeRange
-            } else if let key = route.shardKey?(request) {
-                if case .hash(let hash) = key { routing.hash = hash } else { routing.shardNeed = .nextRange }
-            }
+        if followsRow, !routing.namespace.isEmpty, !route.shards.aim(&routing, for: request, self) {
+            return typed.serveSpread(call)
         }
         if route.method.node == .leader { routing.isForLeader = true }
         routing.needsAdmission = byteCount != nil

@@ -3,13 +3,6 @@ import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralTransport
 
-/// Which shard of a spread namespace a request is for.
-package enum ShardKey {
-    case hash(UInt64)
-    /// The request names a run, but not its id. The shards are asked in turn until one does not answer `NOT_FOUND`.
-    case unknown
-}
-
 /// What one shard has answered, and the range that it had meanwhile.
 package struct ShardAnswer<Answer> {
     package let range: HashRange
@@ -25,12 +18,6 @@ extension Router {
         return known.isEmpty ? [(rangeOfName(name) ?? .whole, .firstWorkflows)] : known
     }
 
-    /// Says which shard answers a method that is served already. By default the home does.
-    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
-    package func locate<Request: MethodRequest>(by key: @escaping (Request) -> ShardKey) {
-        route(of: Request.self)?.shardKey = key
-    }
-
     /// Has a node of the target answer, or its leader if the method's row says so. Returns what cancels the call.
     /// - Parameter client: the call that this one is a part of. It gives the caller, and makes this one wait for admission.
     @discardableResult
@@ -42,7 +29,7 @@ extension Router {
         return begin(call, request, by: CallRouting(target), timeout: timeout)
     }
 
-    /// Takes a client's call to the target, as `Route.whenSpread` may decide.
+    /// Takes a client's call to the target, as a `ShardRoute` may decide.
     /// - Parameter byteCount: of a request that may be large.
     @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     package func pass<Request: MethodRequest>(

@@ -16,7 +16,7 @@ package struct ActivityCalls: FeatureCalls {
         router.serve(calls.start)
         router.serve(calls.poll)
         router.serve(calls.describe)
-        router.serve(calls.count, merging: VisibilityCalls.sum)
+        router.serve(calls.count)
         let problem = RunKind.activity.problem
         workflows.serve(
             Temporal.RequestCancelActivityExecutionRequest.self, unless: { problem($0.activityID) },

@@ -20,7 +20,7 @@ struct BatchCalls {
         router.serve(stopBatchOperation)
         router.serve(describeBatchOperation)
         router.serve(listBatchOperations)
-        router.serve(selectBatchRuns, merging: Self.sum)
+        router.serve(selectBatchRuns)
         router.serve(BatchParts(workflows: workflows).syncBatchPart)
     }
 

@@ -82,14 +82,5 @@ extension BatchCalls {
         }
     }
 
-    static func sum(_ shards: [SelectBatchRunsResponse]) -> SelectBatchRunsResponse {
-        var response = SelectBatchRunsResponse(count: shards.reduce(0) { $0 &+ $1.count })
-        guard !shards.contains(where: \.selection.isEmpty) else { return response }
-        var hash = StableHash()
-        for shard in shards { hash.add(shard.digest) }
-        (response.selection, response.digest) = (shards.map(\.selection).joined(separator: "."), digest(hash))
-        return response
-    }
-
-    private static func digest(_ hash: StableHash) -> String { String(hash.mixed >> 16, radix: 16) }
+    static func digest(_ hash: StableHash) -> String { String(hash.mixed >> 16, radix: 16) }
 }

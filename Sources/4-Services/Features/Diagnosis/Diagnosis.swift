@@ -14,16 +14,11 @@ package enum Diagnosis: FeatureCalls {
         router.serve(overviews.getOverview)
         router.serve(overviews.getGroupOverview)
         let calls = DiagnosisCalls(workflows: workflows)
-        let timeout = workflows.surveyTimeout
-        router.serve(calls.getWaits).whenSpread = { [unowned router] in
-            ShardDiagnosis(router: router, timeout: timeout).getWaits($0, $1)
-        }
-        router.serve(calls.getFailures).whenSpread = { [unowned router] in
-            ShardDiagnosis(router: router, timeout: timeout).getFailures($0, $1)
-        }
+        router.serve(calls.getWaits)
+        router.serve(calls.getFailures)
         router.serve(calls.getStuckChildren)
         router.serve(calls.getBlockedRuns)
-        router.serve(calls.searchWorkflows, merging: IDSearch.merge)
-        router.serve(calls.listQueues, merging: ListQueuesResponse.init(merging:))
+        router.serve(calls.searchWorkflows)
+        router.serve(calls.listQueues)
     }
 }

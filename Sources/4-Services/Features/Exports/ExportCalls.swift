@@ -14,9 +14,7 @@ package struct ExportCalls: FeatureCalls {
 
     package static func start(in workflows: Workflows, _ router: Router) {
         let calls = ExportCalls(workflows: workflows)
-        router.serve(calls.exportRuns).whenSpread = { [unowned router] in
-            router.passInTurn($0, $1, by: \.pageToken, next: \.nextPageToken, inherit: uncut)
-        }
+        router.serve(calls.exportRuns)
         router.serve(calls.holdRun)
         router.serve(calls.surveyFamilies)
         router.serve { (call, request: CheckHoldRequest) in HoldCheck.answer(call, request, workflows) }
@@ -24,12 +22,6 @@ package struct ExportCalls: FeatureCalls {
 
     /// The name under which the move with this query holds its runs.
     static func holder(_ query: String) -> String { "export-\(StableHash.workflow(query, in: ""))" }
-
-    /// The client drops a cut run that the next page does not continue. So the upper half of a shard sends that run again.
-    private static func uncut(_ token: [UInt8]) -> [UInt8] {
-        guard let position = try? ExportPosition(decoding: token), position.nextEventID > 0 else { return token }
-        return ExportPosition(after: position.after &- 1, last: position.last).encoded()
-    }
 
     private func exportRuns(_ call: any ServiceCall, _ request: ExportRunsRequest) {
         let lists = VisibilityCalls(workflows: workflows)

@@ -26,9 +26,6 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
         calls.serve(Self.get, on: router)
         calls.serve(Self.update, on: router)
         calls.serve(Self.list, on: router)
-        router.route(of: ListHeldRunsRequest.self)?.whenSpread = { [unowned router] in
-            router.passInTurn($0, $1, by: \.pageToken, next: \.nextPageToken)
-        }
         let intake = RunIntake(workflows, router.admission)
         intake.register(on: router)
         workflows.add(intake)
@@ -52,8 +49,6 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
                     : .releaseRun(execution: $0.execution, heldMilliseconds: $0.heldMilliseconds)
             }
         }
-        router.divide(\MarkRunsRequest.runs, by: \.workflowID)
-        router.divide(\ResolveHeldRunsRequest.runs, by: \.workflowID)
         router.serve { (call, request: SyncImportRequest) in
             ShardJournals(workflows: workflows, namespace: request.shardNamespace).answer(call, request)
         }

@@ -58,11 +58,6 @@ final class RunIntake: GroupService {
         }
         router.serve { [self] (call, request: CheckRunsRequest) in check(call, request) }
         router.serve { [self] (call, request: ImportRunsRequest) in importRuns(call, request) }
-        router.locate { (request: UploadRunRequest) in
-            .hash(StableHash.workflow(request.workflowID, in: request.namespaceName))
-        }
-        router.divide(\CheckRunsRequest.runs, by: \.workflowID, uploaded: \.workflowID)
-        router.divide(\ImportRunsRequest.runs, by: \.workflowID, uploaded: \.workflowID)
     }
 
     private func check(_ call: any ServiceCall, _ request: CheckRunsRequest) {

@@ -44,9 +44,7 @@ package struct NamespaceCalls: FeatureCalls {
             calls.deleteNamespace(call, request, isClusterAdmin: router.caller(of: call, has: .admin, in: nil))
         }
         router.serve(QuotaCalls(workflows: workflows).setLimits)
-        router.serve(QuotaCalls(workflows: workflows).getUsage).whenSpread = { [unowned router] in
-            QuotaCalls.sumUsage($0, $1, router)
-        }
+        router.serve(QuotaCalls(workflows: workflows).getUsage)
         workflows.add(UsageWatch(workflows))
         let copier = SettingsCopier(workflows)
         router.serve(copier.sync)

@@ -48,24 +48,6 @@ struct QuotaCalls {
         }
     }
 
-    static func sumUsage(_ call: any ServiceCall, _ request: GetNamespaceUsageRequest, _ router: Router) {
-        router.callShards(of: request.namespaceName, for: call, timeout: nil) { _ in
-            request
-        } completion: { result in
-            switch result {
-            case .failure(let status): call.fail(status)
-            case .success(let shards):
-                var sum = GetNamespaceUsageResponse(limits: shards.first?.answer.limits ?? [:])
-                for usage in shards.map(\.answer) {
-                    sum.runningCount &+= usage.runningCount
-                    sum.storedByteCount &+= usage.storedByteCount
-                    sum.expiringCount &+= usage.expiringCount
-                }
-                call.respond(sum)
-            }
-        }
-    }
-
     private static let countOfEnds =
         "SELECT count(*) FROM run_states INDEXED BY states_by_end WHERE namespace = ? AND closed_ms >= ? AND closed_ms < ?"
 

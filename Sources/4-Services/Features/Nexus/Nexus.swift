@@ -41,7 +41,7 @@ package final class Nexus: Feature {
         NexusTaskCalls(workflows: workflows, queues: queues).register(on: router)
         router.serve(IncomingTasks(workflows, queues).run)
         router.serve(IncomingCompletions(workflows: workflows).serve)
-        CallbackResends(workflows: workflows).register(on: router)
+        router.serve(CallbackResends(workflows: workflows).serve)
         router.serveOtherHTTP = NexusRoutes(workflows: workflows, router: router).serve
     }
 

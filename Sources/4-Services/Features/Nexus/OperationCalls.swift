@@ -17,7 +17,7 @@ struct OperationCalls {
         router.serve(start)
         router.serve(poll)
         router.serve(describe)
-        router.serve(count, merging: VisibilityCalls.sum)
+        router.serve(count)
         let problem = RunKind.operation.problem
         workflows.serve(
             Temporal.RequestCancelNexusOperationExecutionRequest.self, unless: { problem($0.operationID) },

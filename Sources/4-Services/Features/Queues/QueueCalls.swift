@@ -14,12 +14,12 @@ package struct QueueCalls: FeatureCalls {
 
     package static func start(in workflows: Workflows, _ router: Router) {
         let calls = Self(workflows: workflows)
-        router.serve(calls.describeTaskQueue).whenSpread = { [unowned router] in calls.describeShards($0, $1, router) }
+        router.serve(calls.describeTaskQueue)
         router.serve(workflows.describeVersionQueues)
         router.serve(calls.updateTaskQueueConfig)
         router.serve(calls.listTaskQueuePartitions)
         router.serve(calls.setLimit)
-        router.serve(calls.listLimits).whenSpread = { [unowned router] in calls.sumLimits($0, $1, router) }
+        router.serve(calls.listLimits)
         workflows.add(LimitSharing(workflows, router))
         workflows.add(RunCounter(workflows))
     }
@@ -100,26 +100,6 @@ package struct QueueCalls: FeatureCalls {
                 taskQueue: limit.type + limit.taskQueue, updateQueueConcurrencyLimit: isPerKey ? nil : update),
             keyLimit: isPerKey ? update : nil, attribute: limit.attribute)
         workflows.changeSettings(.configureQueue(command), in: request.namespaceName, for: call)
-    }
-
-    /// The home says which limits there are.
-    func sumLimits(_ call: any ServiceCall, _ request: ListLimitsRequest, _ router: Router) {
-        router.callShards(of: request.namespaceName, for: call, timeout: nil) { _ in
-            request
-        } completion: { result in
-            switch result {
-            case .failure(let status): call.fail(status)
-            case .success(let shards):
-                var limits = shards.first?.answer.limits ?? []
-                let places = Dictionary(limits.indices.map { (limits[$0].limit.encoded(), $0) }) { $1 }
-                for usage in shards.dropFirst().flatMap(\.answer.limits) {
-                    guard let place = places[usage.limit.encoded()] else { continue }
-                    limits[place].runningCount &+= usage.runningCount
-                    limits[place].waitingCount &+= usage.waitingCount
-                }
-                call.respond(ListLimitsResponse(limits: limits))
-            }
-        }
     }
 
     func listLimits(_ call: any ServiceCall, _ request: ListLimitsRequest) {

@@ -6,17 +6,13 @@ import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 // Each shard of a spread namespace has some tasks of a queue. All know its workers and settings, so the home's answer has these.
-extension QueueCalls {
+extension Temporal.DescribeTaskQueueRequest: SpreadRequest {
     /// Fails while a shard is down, because an autoscaler would take a part of the backlog for the whole.
-    func describeShards(_ call: any ServiceCall, _ request: Temporal.DescribeTaskQueueRequest, _ router: Router) {
-        if request.apiMode != .enhanced, request.taskQueueType == .nexus {
-            return router.pass(call, request, to: .namespace(request.namespaceName))
+    func spread(_ call: any ServiceCall, _ router: Router, _: Workflows) {
+        if apiMode != .enhanced, taskQueueType == .nexus {
+            return router.pass(call, self, to: .namespace(namespaceName))
         }
-        router.callShards(of: request.namespaceName, for: call, timeout: nil) { _ in
-            request
-        } completion: { result in
-            call.complete(result.map { $0.dropFirst().reduce(into: $0[0].answer) { $0.add($1.answer) } })
-        }
+        router.merge(call, self) { $0.dropFirst().reduce(into: $0[0]) { $0.add($1) } }
     }
 }
 

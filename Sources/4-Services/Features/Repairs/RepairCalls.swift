@@ -18,7 +18,7 @@ struct RepairCalls {
     func register(on router: Router) {
         router.serve(planRepair)
         router.serve(repairRun)
-        router.serve(planBatchRepair, merging: Self.sum)
+        router.serve(planBatchRepair)
         router.serve(startBatchRepair)
         router.serve(startBatchPause)
         router.serve(examineRelative)
@@ -119,17 +119,7 @@ struct RepairCalls {
                 complete(response, session)
             }
         }
-        session.call.respond(Self.sum([preview]))
-    }
-
-    private static func sum(_ shards: [PlanBatchRepairResponse]) -> PlanBatchRepairResponse {
-        let plans = Array(interleaving: shards.map(\.plans)).prefix(previewedRunCountMax)
-        let repairable = plans.filter(\.obstacle.isEmpty)
-        var sum = repairable.reduce(into: RepairPlan()) { $0.include($1) }
-        sum.close()
-        return PlanBatchRepairResponse(
-            count: shards.reduce(0) { $0 &+ $1.count }, plans: Array(plans), repairableCount: UInt64(repairable.count),
-            repeatedSteps: sum.repeatedSteps, warnings: sum.warnings, changes: sum.changes)
+        session.call.respond(PlanBatchRepairResponse.merge([preview]))
     }
 
     private static func preview(_ search: RunSearch, _ condition: Condition, _ options: RepairOptions)

@@ -44,30 +44,6 @@ extension VisibilityCalls {
     }
 }
 
-extension Router {
-    /// Answers for a spread namespace.
-    func mergeWorkflows(_ call: any ServiceCall, _ request: ListWorkflowsRequest) {
-        guard request.onlyCount else {
-            return mergeList(call, request) { token in
-                let text = String(decoding: token, as: UTF8.self)
-                let position =
-                    request.query.isEmpty
-                    ? RunID(text).map { ListPosition(before: $0.index) } : ListPosition(hexadecimal: text)
-                return position?.encoded()
-            }
-        }
-        var unpaged = request
-        unpaged.pageToken = ""
-        callShards(of: request.namespaceName, for: call, timeout: nil) { _ in
-            unpaged
-        } completion: { result in
-            guard let shards = call.accept(result, in: request.namespaceName) else { return }
-            let total = shards.compactMap(\.answer.count?.total).reduce(0, &+)
-            call.respond(ListWorkflowsResponse(count: WorkflowCount(total: total)))
-        }
-    }
-}
-
 extension ListWorkflowsRequest: ListRequest {
     func listing(for call: any ServiceCall) -> Listing? {
         let countMax = VisibilityCalls.summaryCountMax
@@ -175,7 +151,7 @@ extension ListPosition {
     /// The position in a list by start.
     init(before run: LogIndex) { self.init(firstPageIndex: run, run: run) }
 
-    fileprivate init?(hexadecimal text: String) {
+    init?(hexadecimal text: String) {
         guard let bytes = [UInt8](hexadecimal: ArraySlice(text.utf8.prefix(256))) else { return nil }
         self.init(token: bytes)
     }

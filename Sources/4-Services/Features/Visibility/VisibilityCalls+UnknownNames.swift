@@ -21,13 +21,6 @@ extension VisibilityCalls {
         }
     }
 
-    /// A name is known if one shard knows it.
-    static func intersection(_ shards: [CheckFilterResponse]) -> CheckFilterResponse {
-        let names = shards.first?.unknownNames ?? []
-        return CheckFilterResponse(
-            unknownNames: names.filter { name in shards.allSatisfy { $0.unknownNames.contains(name) } })
-    }
-
     /// Reads the filter of a batch job. The call fails if the filter has a name that no shard knows.
     func filter(
         ofJob query: String, in namespace: String, for call: any ServiceCall,
@@ -54,7 +47,7 @@ extension VisibilityCalls {
                 question
             } completion: { result in
                 guard let shards = call.accept(ofPeer: result) else { return }
-                decide(Self.intersection(shards.map(\.answer)).unknownNames)
+                decide(CheckFilterResponse.merge(shards.map(\.answer)).unknownNames)
             }
         }
     }

@@ -23,11 +23,11 @@ struct VisibilityCalls {
 
     func register(on router: Router) {
         router.serve(describeWorkflowExecution)
-        router.serve(listWorkflows).whenSpread = { [unowned router] in router.mergeWorkflows($0, $1) }
+        router.serve(listWorkflows)
         for type in Self.temporalLists { serve(type, on: router) }
         router.serve(listShard)
-        router.serve(countWorkflowExecutions, merging: Self.sum)
-        router.serve(checkFilter, merging: Self.intersection)
+        router.serve(countWorkflowExecutions)
+        router.serve(checkFilter)
         router.serve(getSearchAttributes)
         router.serve(listSearchAttributes)
         router.serve(addSearchAttributes)
@@ -39,11 +39,10 @@ struct VisibilityCalls {
     }
 
     private func serve<Request: ListRequest>(_: Request.Type, on router: Router) {
-        let route = router.serve { (call, request: Request) in
+        router.serve { (call, request: Request) in
             guard let listing = request.listing(for: call) else { return }
             Self(workflows: workflows, kind: listing.kind).list(listing, in: request.namespaceName, for: call)
         }
-        route.whenSpread = { [unowned router] in router.mergeList($0, $1) }
     }
 
     /// Answers with one page of the runs that match.

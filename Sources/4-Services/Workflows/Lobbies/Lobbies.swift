@@ -7,7 +7,7 @@ import RaftoralTelemetry
 import RaftoralTemporalMessages
 
 /// Takes the calls of workers for spread namespaces at the node that they have called. Confined to the loop.
-final class Lobbies: GroupService {
+package final class Lobbies: GroupService {
     /// Polls with equal requests can take each other's tasks.
     struct Key: Hashable {
         let namespace: String
@@ -30,7 +30,7 @@ final class Lobbies: GroupService {
 
     func hashes(of namespace: String) -> [UInt64] { router?.shards(of: namespace).map(\.range.first) ?? [] }
 
-    func poll<Request: PollRequest>(_ call: any ServiceCall, _ request: Request) {
+    package func poll<Request: PollRequest>(_ call: any ServiceCall, _ request: Request) {
         guard !call.isCancelled, router?.route(of: Request.self)?.screen?(call, request) ?? true else { return }
         guard node.phase == .running else { return call.fail(CommandError.shuttingDown) }
         let (name, countMax) = (request.namespaceName, node.limits.node.pollCountMax)
@@ -64,7 +64,7 @@ final class Lobbies: GroupService {
     }
 
     /// Any one shard that hears of it closes the worker's lobbies, so the call succeeds without the others.
-    func shutDown(_ call: any ServiceCall, _ request: Temporal.ShutdownWorkerRequest) {
+    package func shutDown(_ call: any ServiceCall, _ request: Temporal.ShutdownWorkerRequest) {
         var plain = request
         plain.workerHeartbeat = []
         router?.surveyShards(of: request.namespaceName, for: call, timeout: .milliseconds(Self.shutdownMillisecondsMax))
@@ -82,7 +82,7 @@ final class Lobbies: GroupService {
     }
 
     /// A lobby outlives its last poll, because a worker's next one usually follows at once.
-    func tick() {
+    package func tick() {
         guard !lobbies.isEmpty, node.clock.now >= sweepAt else { return }
         let now = node.clock.now
         sweepAt = now + .seconds(1)
@@ -90,10 +90,10 @@ final class Lobbies: GroupService {
         close(with: .answer([])) { $0.isUnused(since: time) }
     }
 
-    func drain() { close(with: .failure(CommandError.shuttingDown.status, nil)) { _ in true } }
-    func stop() { drain() }
+    package func drain() { close(with: .failure(CommandError.shuttingDown.status, nil)) { _ in true } }
+    package func stop() { drain() }
 
-    func collect(into exposition: inout Exposition) {
+    package func collect(into exposition: inout Exposition) {
         guard router?.isAmongGroups == true else { return }
         exposition.gauge(
             "raftoral_lobby_polls", "Polls of spread namespaces that workers have sent to this node.", pollCount)

@@ -14,13 +14,7 @@ package struct WorkflowService: NamespaceService {
     }
 
     func register(on router: Router) {
-        serve(Self.start, on: router).whenSpread = { [unowned router] call, request in
-            var named = request
-            named.workflowID = workflowID(of: request)
-            let hash = StableHash.workflow(named.workflowID, in: named.namespaceName)
-            router.pass(
-                call, named, to: .shard(named.namespaceName, hash: hash), byteCount: named.input?.data.count ?? 0)
-        }
+        serve(Self.start, on: router)
         serve(Self.result, on: router)
         serve(Self.describe, on: router)
         serve(Self.delete, on: router)
@@ -83,7 +77,7 @@ package struct WorkflowService: NamespaceService {
             }
         }
         let start = Command.Start(
-            workflowID: workflowID(of: request),
+            workflowID: workflows.workflowID(of: request),
             type: request.type,
             version: version, input: request.input ?? Payload(data: []), owner: node.id,
             ownerIncarnation: node.incarnation,
@@ -104,16 +98,6 @@ package struct WorkflowService: NamespaceService {
         RoomWait.propose(on: node, while: .refused(.quotaReached(ExecutionRejection.awaitedRoom)), completion: answer) {
             workflows.group.propose(.start(start), completion: $0)
         }
-    }
-
-    /// Only the shard of a run knows its request id. So where a split may come, a repeated start has to get the same workflow id.
-    private func workflowID(of request: StartWorkflowRequest) -> String {
-        guard request.workflowID.isEmpty else { return request.workflowID }
-        guard !request.requestID.isEmpty, workflows.router?.isAmongGroups == true else {
-            return "wf-" + node.makeRequestID()
-        }
-        return "wf-"
-            + ["a", "b"].map { String(StableHash.workflow(request.requestID, in: $0) | 1 << 63, radix: 16) }.joined()
     }
 
     /// The runs that an entry has read stay in memory until its caller has the answer.

@@ -26,33 +26,14 @@ extension TemporalService {
         var request = Temporal.RespondWorkflowTaskFailedRequest(refusal, completion: completion)
         guard request.namespace.isEmpty else { return failWorkflowTask(call, refusal, request, router) }
         let (unnamed, search) = (request, RefusedCall(call, refusal.status))
-        let proceed = { (name: String?) in
-            request.namespace = name ?? ""
+        let proceed = { (name: String) in
+            request.namespace = name
             failWorkflowTask(call, refusal, request, router)
         }
-        guard router.isAmongGroups else { return findNamespace(ofTask: unnamed.taskToken, search, proceed) }
         router.findNamespace(of: unnamed, for: search, proceed)
     }
 
-    private func failWorkflowTask(
-        _ call: any ServiceCall, _ refusal: RequestRefusal, _ request: Temporal.RespondWorkflowTaskFailedRequest,
-        _ router: Router
-    ) {
-        guard router.allows(call, in: request.namespace) else { return call.fail(refusal.status) }
-        guard router.isAmongGroups else { return failFirstAttempt(RefusedCall(call, refusal.status), request) }
-        let passed = FailRefusedTaskRequest(namespace: request.namespaceName, request: request.encoded())
-        let timeout = Nanoseconds.milliseconds(node.limits.node.proposalTimeoutMilliseconds)
-        router.call(passed, timeout: timeout) { _ in call.fail(refusal.status) }
-    }
-
-    func failRefusedTask(_ call: any ServiceCall, _ passed: FailRefusedTaskRequest) {
-        guard let request = try? Temporal.RespondWorkflowTaskFailedRequest(decoding: passed.request) else {
-            return call.fail(.invalidArgument, "the request has no failure of a workflow task")
-        }
-        failFirstAttempt(call, request)
-    }
-
-    private func failFirstAttempt(_ call: any ServiceCall, _ request: Temporal.RespondWorkflowTaskFailedRequest) {
+    func failFirstAttempt(_ call: any ServiceCall, _ request: Temporal.RespondWorkflowTaskFailedRequest) {
         let service = Self(workflows: workflows, namespace: request.namespaceName)
         guard let token = try? TaskToken(decoding: request.taskToken) else { return call.respond([]) }
         workflows.read(for: call) { _ in
@@ -66,7 +47,7 @@ extension TemporalService {
 }
 
 /// A call that ends with its refusal, whatever the outcome of the work that is done for it.
-private final class RefusedCall: WrappingCall {
+final class RefusedCall: WrappingCall {
     let wrapped: any ServiceCall
     private let refusal: GRPCStatus
 

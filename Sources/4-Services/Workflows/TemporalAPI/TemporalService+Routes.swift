@@ -32,10 +32,7 @@ extension TemporalService {
         serve(report: Self.respondWorkflowTaskCompleted, on: router).refuse = { [unowned router] in
             failWorkflowTask($0, $1, completion: $2, router)
         }
-        router.serve(failRefusedTask).shardKey = { passed in
-            let request = try? Temporal.RespondWorkflowTaskFailedRequest(decoding: passed.request)
-            return ShardKey(task: request?.taskToken ?? [], in: passed.namespaceName)
-        }
+        router.serve(failRefusedTask)
         dispatcher.returns.router = router
         router.serve(dispatcher.returns.returnTask)
         registerPolls(on: router)
@@ -51,9 +48,7 @@ extension TemporalService {
     private func serve<Request: TaskReport>(
         report handler: @escaping (Self) -> (any ServiceCall, Request) -> Void, on router: Router
     ) -> Route<Request> {
-        let route = serve(handler, on: router)
-        route.shardKey = { ShardKey(task: $0.taskToken, in: $0.namespaceName) }
-        return route.findingNamespace(by: findNamespace(ofTask:_:_:))
+        serve(handler, on: router).findingNamespace(by: findNamespace(ofTask:_:_:))
     }
 
     /// Every node that a poll passes ends it if its worker has shut down there.
@@ -82,9 +77,7 @@ extension TemporalService {
         }
         let lobbies = Lobbies(on: node, router)
         workflows.add(lobbies)
-        router.route(of: Temporal.PollWorkflowTaskQueueRequest.self)?.whenSpread = lobbies.poll
-        router.route(of: Temporal.PollActivityTaskQueueRequest.self)?.whenSpread = lobbies.poll
-        router.route(of: Temporal.ShutdownWorkerRequest.self)?.whenSpread = lobbies.shutDown
+        workflows.lobbies = lobbies
     }
 }
 
@@ -94,14 +87,9 @@ extension Route where Request: TaskReport {
     package func findingNamespace(by find: @escaping ([UInt8], any ServiceCall, @escaping (String?) -> Void) -> Void)
         -> Route
     {
-        setNamespace = { $0.namespace = $1 }
-        addNamespace = { call, request, proceed in
-            find(request.taskToken, call) { name in
-                var named = request
-                named.namespace = name ?? ""
-                proceed(named)
-            }
-        }
+        namespaceOfTask = (
+            { call, request, body in find(request.taskToken, call) { body($0 ?? "") } }, { $0.namespace = $1 }
+        )
         return self
     }
 }

@@ -21,19 +21,6 @@ extension Temporal.RespondActivityTaskCanceledRequest: TaskReport {}
 extension Temporal.RespondNexusTaskCompletedRequest: TaskReport {}
 extension Temporal.RespondNexusTaskFailedRequest: TaskReport {}
 
-extension ShardKey {
-    init(task bytes: [UInt8], in namespace: String) {
-        if let eviction = EvictionToken(bytes) {
-            self = .hash(eviction.workflowHash)
-        } else if let token = try? TaskToken(decoding: bytes) {
-            // The token of a query has no run, and those of release 0.2.0 have no hash.
-            self = token.run == 0 ? .hash(token.check) : token.workflowHash == 0 ? .unknown : .hash(token.workflowHash)
-        } else {
-            self = .hash(TemporalToken(bytes).map { StableHash.workflow($0.workflowID, in: namespace) } ?? 0)
-        }
-    }
-}
-
 // Reading the task tokens that callers send. Nothing in a token is trusted: it only says where to look.
 extension TemporalService {
     /// Nil: the call fails.
@@ -84,17 +71,6 @@ extension TemporalService {
     private func fetch(_ name: Runs.Name, for call: any ServiceCall, _ body: @escaping () -> Void) {
         guard let owned = engine.namespaces[defaultNamespace] ?? engine.namespaces.all.first else { return body() }
         runs.lookUp(name, in: owned.name, for: call) { _ in body() }
-    }
-
-    /// Another group has another run at the token's index. The tokens of release 0.2.0 have no hash, but name an open task.
-    private func namespaceName(of run: Execution, _ token: TaskToken) -> String? {
-        guard workflows.router?.isAmongGroups == true else { return run.namespaceName }
-        let isMeant =
-            token.workflowHash != 0
-            ? run.workflowHash == token.workflowHash
-            : run.workflowTask.pending.map { run.token(of: $0) } == token
-                || run.activities.element(ofEvent: token.scheduledEventID).map { run.token(of: $0) } == token
-        return isMeant && run.namespace?.isDeleted == false ? run.namespaceName : nil
     }
 
     package func findNamespace(number: Namespace.Number?, _ call: any ServiceCall, _ body: @escaping (String?) -> Void)

@@ -1,30 +1,31 @@
+import RaftoralWorkflows
 import RaftoralBase
 import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTransport
 
-/// Asks the shards of a spread namespace about single runs. The runs of a shard that does not answer count as unknown.
-struct ShardDiagnosis {
-    let router: Router
-    let timeout: Nanoseconds
+// The runs of a shard that does not answer count as unknown.
 
-    func getFailures(_ call: any ServiceCall, _ request: GetFailuresRequest) {
-        ask(request, for: call) { parts in
-            call.respond(GetFailuresResponse(failures: parts.flatMap(\.failures).arranged(as: request.runIDs, \.runID)))
+extension GetFailuresRequest: SpreadRequest {
+    func spread(_ call: any ServiceCall, _: Router, _ workflows: Workflows) {
+        workflows.ask(self, for: call) { parts in
+            call.respond(GetFailuresResponse(failures: parts.flatMap(\.failures).arranged(as: runIDs, \.runID)))
         }
     }
+}
 
-    func getWaits(_ call: any ServiceCall, _ request: GetWaitsRequest) {
-        ask(request, for: call) { parts in
+extension GetWaitsRequest: SpreadRequest {
+    func spread(_ call: any ServiceCall, _: Router, _ workflows: Workflows) {
+        workflows.ask(self, for: call) { parts in
             var response = GetWaitsResponse(
-                waits: parts.flatMap(\.waits).arranged(as: request.runIDs, \.runID),
+                waits: parts.flatMap(\.waits).arranged(as: runIDs, \.runID),
                 nowMilliseconds: parts.map(\.nowMilliseconds).max() ?? 0)
             let parents = response.waits.filter { !$0.runUUID.isEmpty && $0.stuckChildren.isEmpty }.map {
                 RunWait(workflowID: $0.workflowID, runUUID: $0.runUUID)
             }
             guard !parents.isEmpty else { return call.respond(response) }
-            ask(GetStuckChildrenRequest(namespace: request.namespace, parents: parents), for: call) { parts in
+            workflows.ask(GetStuckChildrenRequest(namespace: namespace, parents: parents), for: call) { parts in
                 let found = Dictionary(parts.flatMap(\.waits).map { ($0.runUUID, $0.stuckChildren) }) { first, _ in
                     first
                 }
@@ -35,11 +36,13 @@ struct ShardDiagnosis {
             }
         }
     }
+}
 
-    private func ask<Request: MethodRequest>(
+extension Workflows {
+    fileprivate func ask<Request: MethodRequest>(
         _ request: Request, for call: any ServiceCall, _ body: @escaping ([Request.Answer]) -> Void
     ) {
-        router.surveyShards(of: request.namespaceName, for: call, timeout: timeout) { _ in
+        router?.surveyShards(of: request.namespaceName, for: call, timeout: surveyTimeout) { _ in
             request
         } completion: { shards in
             let parts = shards.compactMap { try? $0.answer.get() }

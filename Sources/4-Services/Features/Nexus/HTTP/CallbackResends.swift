@@ -19,34 +19,7 @@ struct CallbackResends {
 
     let workflows: Workflows
 
-    func register(on router: Router) {
-        let route = router.serve(serve)
-        route.changesAllShards = true
-        route.whenSpread = { [unowned router] call, request in
-            let name = request.namespaceName
-            if !request.workflowID.isEmpty {
-                router.pass(call, request, to: .shard(name, hash: StableHash.workflow(request.workflowID, in: name)))
-            } else if request.run.isEmpty {
-                router.passInTurn(call, request, by: \.pageToken.tokenBytes, next: \.nextPageToken.tokenBytes)
-            } else {
-                Self.search(request, for: call, router)
-            }
-        }
-    }
-
-    /// Only the shard that has the run does not answer `NOT_FOUND`.
-    private static func search(_ request: ResendCallbacksRequest, for call: any ServiceCall, _ router: Router) {
-        router.surveyShards(of: request.namespaceName, for: call, timeout: nil) { _ in
-            request
-        } completion: { shards in
-            func rank(_ result: Result<ResendCallbacksResponse, GRPCStatus>) -> Int {
-                if case .failure(let status) = result { status.code == .notFound ? 0 : 1 } else { 2 }
-            }
-            if let best = shards.map(\.answer).max(by: { rank($0) < rank($1) }) { call.complete(best) }
-        }
-    }
-
-    private func serve(_ call: any ServiceCall, _ request: ResendCallbacksRequest) {
+    func serve(_ call: any ServiceCall, _ request: ResendCallbacksRequest) {
         guard let after = request.pageToken.isEmpty ? 0 : Int64(request.pageToken).flatMap({ UInt64(exactly: $0) })
         else {
             return call.fail(.invalidArgument, "page_token is not from this call: begin again without a token")
@@ -114,12 +87,5 @@ struct CallbackResends {
                 if openCount == 0, call.succeeded(outcome) != nil { call.respond(response) }
             }
         }
-    }
-}
-
-extension String {
-    fileprivate var tokenBytes: [UInt8] {
-        get { Array(utf8) }
-        set { self = String(decoding: newValue, as: UTF8.self) }
     }
 }

@@ -7,20 +7,15 @@ import RaftoralTransport
 // The common ways to answer a call for a spread namespace.
 extension Router {
     /// Each shard answers the same request. The call fails if one of them does.
-    func serve<Request: MethodRequest>(
-        _ handler: @escaping (any ServiceCall, Request) -> Void,
-        merging merge: @escaping ([Request.Answer]) throws -> any WireMessage
+    func merge<Request: MethodRequest>(
+        _ call: any ServiceCall, _ request: Request, by merge: @escaping ([Request.Answer]) throws -> Request.Answer
     ) {
-        serve(handler).whenSpread = { [unowned self] call, request in
-            callShards(of: request.namespaceName, for: call, timeout: nil) { _ in
-                request
-            } completion: { result in
-                guard let shards = call.accept(result, in: request.namespaceName) else { return }
-                do {
-                    call.respond(try merge(shards.map(\.answer)).encoded())
-                } catch {
-                    call.fail(.internalError, "the answer of a shard cannot be read: \(error)")
-                }
+        callShards(of: request.namespaceName, for: call, timeout: nil, request: { _ in request }) { result in
+            guard let shards = call.accept(result, in: request.namespaceName) else { return }
+            do {
+                call.respond(try merge(shards.map(\.answer)))
+            } catch {
+                call.fail(.internalError, "the answer of a shard cannot be read: \(error)")
             }
         }
     }

@@ -9,7 +9,7 @@ import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
-// A shard's part of a list, and the sum of counts.
+// A shard's part of a list.
 extension VisibilityCalls {
     /// Runs that a shard sends beyond one and a half times its share of a page.
     private static let spareRunCount = 16
@@ -37,18 +37,6 @@ extension VisibilityCalls {
                 byteCount: Int(share * Double(Listing.pageByteCount)), scanCount: scanCount
             ).encoded()
         }
-    }
-
-    /// The responses of all count calls have the same fields.
-    static func sum(_ answers: [some WireMessage]) throws -> any WireMessage {
-        let parts = try answers.map { try Temporal.CountWorkflowExecutionsResponse(decoding: $0.encoded()) }
-        var sum = Temporal.CountWorkflowExecutionsResponse(count: parts.reduce(0) { $0 &+ $1.count })
-        for status in Int64(1)...8 {
-            let values = groupValues(of: status)
-            let count = parts.flatMap(\.groups).filter { $0.groupValues == values }.reduce(Int64(0)) { $0 &+ $1.count }
-            if count > 0 { sum.groups.append(.init(groupValues: values, count: count)) }
-        }
-        return sum
     }
 }
 

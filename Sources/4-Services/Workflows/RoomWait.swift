@@ -1,25 +1,22 @@
 import RaftoralBase
 import RaftoralCluster
-import RaftoralEngineMessages
 
 /// Repeats a command while its shard gets a slot from the home, so that callers are refused only at the limit of the whole namespace.
-enum RoomWait {
+package struct RoomWait {
     /// Further attempts of a start or a reset whose group waits for its share of a quota or a limit. They take about 3 s.
     private static let roomAttemptCountMax: UInt64 = 12
     private static let pauseStepMilliseconds: UInt64 = 40
 
-    static func propose<Outcome: Equatable>(
-        on node: NodeContext, while refusal: Outcome, number: UInt64 = 1,
-        completion: @escaping (Result<Outcome, CommandError>) -> Void,
-        attempt: @escaping (@escaping (Result<Outcome, CommandError>) -> Void) -> Void
-    ) {
-        attempt { result in
-            guard (try? result.get()) == refusal, number <= roomAttemptCountMax, node.phase == .running else {
-                return completion(result)
-            }
-            _ = node.clock.schedule(after: .milliseconds(number * pauseStepMilliseconds)) {
-                propose(on: node, while: refusal, number: number + 1, completion: completion, attempt: attempt)
-            }
-        }
+    private var number: UInt64 = 1
+
+    package init() {}
+
+    /// Returns false if the refusal stands.
+    func repeats(on node: NodeContext, _ attempt: @escaping (RoomWait) -> Void) -> Bool {
+        guard number <= Self.roomAttemptCountMax, node.phase == .running else { return false }
+        var next = self
+        next.number += 1
+        _ = node.clock.schedule(after: .milliseconds(number * Self.pauseStepMilliseconds)) { [next] in attempt(next) }
+        return true
     }
 }

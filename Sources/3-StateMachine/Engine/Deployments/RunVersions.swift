@@ -276,9 +276,7 @@ package struct VersionPart: RunPart {
             guard use.isPinned, before == 0 || after == 0, var record = deployments[use.version.deployment],
                 !record.isActive(use.version.build), let place = record.place(of: use.version.build)
             else { continue }
-            // The home of a spread namespace tells by this time that a count was 0 throughout, so it must differ each time.
-            let earliest = namespace.isSpread ? record.versions[place].drainageMilliseconds &+ 1 : 0
-            record.versions[place].drainageMilliseconds = max(change.now, earliest)
+            record.versions[place].drainageMilliseconds = namespace.drainageTime(of: record.versions[place], change)
             engine.keep(record, as: record.name, in: namespace, &change)
         }
     }

@@ -23,20 +23,7 @@ package struct Deliveries {
             guard let sender = engine.cache[index], let message = sender.state.outbox.first else { continue }
             // The caller of a Nexus operation may be in another namespace. Its own entry delivers its messages.
             if sender.namespace !== engine.scope { continue }
-            if engine.scope.isSpread, !sender.isHeld {
-                if change.injectedBugs.deliversRemoteLocally, sender.outbox.foreignHash(of: message.content) != nil {
-                    engine.update(sender, &change) { run, _ in run.outbox.removeFirst() }
-                    report(MessageAnswer(outcome: .notFound), to: message, of: sender, &change)
-                    continue
-                }
-                // A long outbox is searched once, and not again for each of its messages.
-                let unseen = sender.outbox.messages.prefix(index == separated ? 1 : .max)
-                separated = index
-                if unseen.contains(where: { sender.outbox.foreignHash(of: $0.content) != nil }) {
-                    engine.update(sender, &change) { $0.outbox.separateRemote(&$1) }
-                    continue
-                }
-            }
+            if divertsToOtherShards(message, of: sender, &separated, &change) { continue }
             // An entry begins one run at most, which is known by the entry's index.
             if case .startChild = message.content, engine.cache[change.index] != nil { continue }
             if sender.state.outboxMilliseconds > change.now || sender.isHeld { continue }
@@ -111,12 +98,6 @@ package struct Deliveries {
     }
 
     func isParent(_ run: Execution, of child: Execution) -> Bool { child.localParent == run.id.index }
-
-    /// Each shard has its own run at an index.
-    func isParent(_ sender: ParentExecution, of child: Execution) -> Bool {
-        guard let parent = child.state.parent, parent.run == sender.run else { return false }
-        return !engine.scope.isSpread || parent.execution.workflowID.isExactly(sender.execution.workflowID)
-    }
 
     // MARK: - Children
 

@@ -150,6 +150,8 @@ extension Execution {
         guard let parent = state.parent, namespace?.owns(id: parent.execution.workflowID) != false else { return 0 }
         return parent.run
     }
+
+    var mayHaveRemoteParent: Bool { namespace?.isSpread == true && localParent == 0 }
 }
 
 extension Change {
@@ -166,4 +168,36 @@ extension Change {
 extension ExecutionState {
     package var hasRemoteMessages: Bool { !remoteOutbox.isEmpty }
     var remoteMessages: [RemoteMessage] { remoteOutbox }
+}
+
+extension Deliveries {
+    /// Returns true if the outbox has changed.
+    /// - Parameter separated: the last sender. A long outbox is searched once, and not again for each of its messages.
+    func divertsToOtherShards(
+        _ first: OutgoingMessage, of sender: Execution, _ separated: inout LogIndex, _ change: inout Change
+    ) -> Bool {
+        guard engine.scope.isSpread, !sender.isHeld else { return false }
+        if change.injectedBugs.deliversRemoteLocally, sender.outbox.foreignHash(of: first.content) != nil {
+            engine.update(sender, &change) { run, _ in run.outbox.removeFirst() }
+            report(MessageAnswer(outcome: .notFound), to: first, of: sender, &change)
+            return true
+        }
+        defer { separated = sender.id.index }
+        return separateRemote(of: sender, ifAmongFirst: sender.id.index == separated ? 1 : .max, &change)
+    }
+
+    @discardableResult
+    func separateRemote(of sender: Execution, ifAmongFirst count: Int = .max, _ change: inout Change) -> Bool {
+        let hasRemote = sender.outbox.messages.prefix(count).contains {
+            sender.outbox.foreignHash(of: $0.content) != nil
+        }
+        if hasRemote { engine.update(sender, &change) { $0.outbox.separateRemote(&$1) } }
+        return hasRemote
+    }
+
+    /// Each shard has its own run at an index.
+    func isParent(_ sender: ParentExecution, of child: Execution) -> Bool {
+        guard let parent = child.state.parent, parent.run == sender.run else { return false }
+        return !engine.scope.isSpread || parent.execution.workflowID.isExactly(sender.execution.workflowID)
+    }
 }

@@ -18,3 +18,8 @@ extension Namespace {
 
     package func owns(id: String) -> Bool { owns(hash(of: id)) }
 }
+
+extension Execution {
+    /// What a token carries, so that it finds the run's shard. It is 0 while there is only one.
+    package var routingHash: UInt64 { namespace?.isSpread == true ? workflowHash : 0 }
+}

@@ -357,8 +357,8 @@ extension ExecutionMachine {
 
     @inline(__always)
     private func keeps(_ run: Execution, in namespace: Namespace, at milliseconds: Int64) -> Bool {
-        if namespace.isSpread, !injectedBugs.findsStrays,
-            !namespace.owns(run.namespace == nil ? namespace.hash(of: run.request.workflowID) : run.workflowHash)
+        if !namespace.owns(run.namespace == nil ? namespace.hash(of: run.request.workflowID) : run.workflowHash),
+            !injectedBugs.findsStrays
         {
             return false
         }

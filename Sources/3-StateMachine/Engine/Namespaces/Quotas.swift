@@ -8,23 +8,12 @@ extension ExecutionCommand.LimitNamespace: RunlessCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try Validation.refuse(for: NamespaceLimit.problem(in: limits))
         let namespace = engine.scope
-        if !namespace.isSpread || limits.isEmpty {
-            namespace.record.reportedByteCount = storedByteCount
-        } else if tightens(.running, of: namespace) || tightens(.storedBytes, of: namespace) {
-            namespace.record.quotaEdition = change.index.rawValue
-        } else {
-            namespace.forgetReachedLimits()
-        }
+        namespace.prepare(for: self, change)
         for (name, value) in limits { namespace.record.limits[name] = value == 0 ? nil : value }
         engine.namespaces.changed.insert(namespace.number)
         if !limits.isEmpty { engine.namespaces.didSetLimits(of: namespace) }
         if !limits.isEmpty { engine.didChangeSettings(of: namespace, change) }
         return .done
-    }
-
-    private func tightens(_ quota: NamespaceLimit, of namespace: Namespace) -> Bool {
-        guard let value = limits[quota.rawValue], value > 0 else { return false }
-        return namespace.record[quota] == 0 || value < namespace.record[quota]
     }
 }
 
@@ -33,10 +22,10 @@ extension Namespace {
     package var isOutOfBytes: Bool { storedByteCountMax > 0 && record.reportedByteCount >= byteCeiling }
 
     /// The histories of all shards together have reached the quota.
-    package var isFull: Bool { isOutOfBytes && (!isSpread || ceiling(of: SharedLimit(bytesOf: self)).isReached) }
+    package var isFull: Bool { isOutOfBytes && ceiling(of: SharedLimit(bytesOf: self)).isReached }
 
     /// The size of its histories from which on this group refuses starts, if the namespace has a quota of bytes.
-    package var byteCeiling: Int64 { isSpread ? ceiling(of: SharedLimit(bytesOf: self)).count : storedByteCountMax }
+    package var byteCeiling: Int64 { ceiling(of: SharedLimit(bytesOf: self)).count }
 
     /// What counts for the quota on this node. Nothing tells the size of strays, so they are taken for half of what there was.
     package var ownByteCount: Int64 {
@@ -51,7 +40,6 @@ extension Namespace {
     package func reachedQuota(isReplacement: Bool = false) -> NamespaceLimit? {
         if isFull { return .storedBytes }
         guard runningCountMax > 0, !isReplacement else { return nil }
-        guard isSpread else { return runningCount >= runningCountMax ? .running : nil }
         let ceiling = ceiling(of: SharedLimit(quotaOf: self))
         return runningCount >= ceiling.count && ceiling.isReached ? .running : nil
     }
@@ -68,9 +56,7 @@ extension Namespace {
     }
 
     func refusalOfStart(isReplacement: Bool = false) -> String? {
-        if isSpread {
-            do { try askForQuotas(isReplacement: isReplacement) } catch { return ExecutionRejection.awaitedRoom }
-        }
+        do { try askForQuotas(isReplacement: isReplacement) } catch { return ExecutionRejection.awaitedRoom }
         return reachedQuota(isReplacement: isReplacement).map(explanation).map { "\($0.cause) \($0.remedy)" }
     }
 

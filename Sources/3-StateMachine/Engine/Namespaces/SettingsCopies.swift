@@ -91,6 +91,11 @@ extension Namespace {
         }
         return copy
     }
+
+    /// The time of a change of the version's drainage. The home tells by it that a count was 0 throughout, so it must differ each time.
+    func drainageTime(of version: VersionRecord, _ change: borrowing Change) -> Int64 {
+        max(change.now, isSpread ? version.drainageMilliseconds &+ 1 : 0)
+    }
 }
 
 extension NamespaceRecord {

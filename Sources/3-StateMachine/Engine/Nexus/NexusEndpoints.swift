@@ -11,8 +11,8 @@ package final class NexusEndpoints {
     /// The Nexus endpoints that one entry copies to another group.
     static let copiedEndpointByteCountMax = 512 << 10
 
-    private let namespaces: Namespaces
-    private let isCopy: Bool
+    let namespaces: Namespaces
+    let isCopy: Bool
     private var byID: [UTF8Key: Temporal.Endpoint] = [:]
     private var idsByName: [UTF8Key: UTF8Key] = [:]
     private var byteCount = 0
@@ -26,13 +26,6 @@ package final class NexusEndpoints {
     package private(set) var digest: UInt64 = 0
 
     init(_ namespaces: Namespaces, isCopy: Bool) { (self.namespaces, self.isCopy) = (namespaces, isCopy) }
-
-    /// Whether a token of this namespace that fails the check here may be valid, because another group has made it.
-    func mayBeValid(in namespace: Namespace.Number) -> Bool {
-        let standing = namespaces.standing(of: namespace)
-        return standing == .elsewhere || standing == .unknown && isCopy
-            || isCopy && namespaces[held: namespace]?.isSpread == true
-    }
 
     package subscript(id id: String) -> Temporal.Endpoint? { byID[UTF8Key(id)] }
     package subscript(name name: String) -> Temporal.Endpoint? { idsByName[UTF8Key(name)].flatMap { byID[$0] } }

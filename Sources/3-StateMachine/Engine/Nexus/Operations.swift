@@ -166,7 +166,7 @@ package struct OperationPart: RunPart {
         } else {
             reference.workflowID = run.request.workflowID
         }
-        if run.namespace?.isSpread == true { reference.workflowHash = run.workflowHash }
+        reference.workflowHash = run.routingHash
         return reference
     }
 

@@ -45,3 +45,12 @@ extension OperationPart {
         run.state.takenDeliveries.append(deliveryID)
     }
 }
+
+extension NexusEndpoints {
+    /// Whether a token of this namespace that fails the check here may be valid, because another group has made it.
+    func mayBeValid(in namespace: Namespace.Number) -> Bool {
+        let standing = namespaces.standing(of: namespace)
+        return standing == .elsewhere || standing == .unknown && isCopy
+            || isCopy && namespaces[held: namespace]?.isSpread == true
+    }
+}

@@ -163,8 +163,7 @@ package struct SlotPart: RunPart {
             // Parent and child of an older loan may have different keys now, so each counts for itself.
             if run.state.lentIndex < limit.countingIndex, !run.state.isLending { run.state.lentIndex = 0 }
             // The index of another shard tells no age, and a parent that has ended the loan ignores its repayment.
-            let isForeign = run.namespace?.isSpread == true && run.localParent == 0
-            if run.state.borrowedIndex < limit.countingIndex, !isForeign { run.state.borrowedIndex = 0 }
+            if run.state.borrowedIndex < limit.countingIndex, !run.mayHaveRemoteParent { run.state.borrowedIndex = 0 }
             offer()
         }
         return .done
@@ -203,7 +202,7 @@ package struct SlotPart: RunPart {
                 hasRoom = namespace.hasRoom(limit, key: wanted.key)
             }
         }
-        if namespace.isSpread { try namespace.ask(for: SharedLimit(limit), key: wanted.key, hasRoom: hasRoom) }
+        try namespace.ask(for: SharedLimit(limit), key: wanted.key, hasRoom: hasRoom)
         guard hasRoom else {
             reached("a reset is refused by a full limit")
             throw .exhausted(

@@ -69,7 +69,9 @@ extension Namespace {
     package var ceilings: [SlotCeiling] { record.allotment.flatMap { $0.hashRange == range ? $0.ceilings : nil } ?? [] }
     package var handovers: [SlotHandover] { record.allotment?.handovers ?? [] }
 
+    /// The only shard has the whole limit, and can get no more.
     func ceiling(of limit: SharedLimit, key: UInt64 = 0) -> SlotCeiling {
+        guard isSpread else { return SlotCeiling(count: Int64(limit.count ?? 0), isReached: true) }
         let all = ceilings
         let place = all.partitioningIndex { ($0.limit, $0.key) >= (limit.id, key) }
         return place < all.count && all[place].limit == limit.id && all[place].key == key ? all[place] : SlotCeiling()
@@ -108,6 +110,26 @@ extension Namespace {
     func count(_ count: Int, for slot: Slot, isOfRuns: Bool) {
         slotCounts.add(count, to: slot, isOfRuns: isOfRuns)
         usageNotes?.didChange(slot, isOfRuns: isOfRuns)
+    }
+
+    /// A tighter limit voids the ceilings of all shards.
+    func renewEdition(of new: inout QueueSettings, after old: QueueSettings, _ change: borrowing Change) {
+        if isSpread, new.isTighter(than: old) { new.limitEdition = change.index.rawValue }
+    }
+
+    /// Takes the reported size, or prepares the ceilings for the new quotas.
+    func prepare(for command: ExecutionCommand.LimitNamespace, _ change: borrowing Change) {
+        func tightens(_ quota: NamespaceLimit) -> Bool {
+            guard let value = command.limits[quota.rawValue], value > 0 else { return false }
+            return record[quota] == 0 || value < record[quota]
+        }
+        if !isSpread || command.limits.isEmpty {
+            record.reportedByteCount = command.storedByteCount
+        } else if tightens(.running) || tightens(.storedBytes) {
+            record.quotaEdition = change.index.rawValue
+        } else {
+            forgetReachedLimits()
+        }
     }
 }
 

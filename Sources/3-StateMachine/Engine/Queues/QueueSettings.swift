@@ -64,7 +64,7 @@ extension QueueSettings {
         (countingIndex, engine.namespaces.mayBeCounting) = (change.index, true)
     }
 
-    fileprivate func isTighter(than old: Self) -> Bool {
+    func isTighter(than old: Self) -> Bool {
         limit ?? .max < old.limit ?? .max || limitPerKey ?? .max < old.limitPerKey ?? .max
             || !attribute.isExactly(old.attribute)
     }
@@ -93,7 +93,7 @@ extension ExecutionCommand.ConfigureQueue: RulesLevelCommand, RunlessCommand {
         let old = engine.scope.settings(kind, name) ?? QueueSettings(kind: kind, name: name, config: .init())
         var new = old
         new.apply(self, at: change.now)
-        if engine.scope.isSpread, new.isTighter(than: old) { new.limitEdition = change.index.rawValue }
+        engine.scope.renewEdition(of: &new, after: old, change)
         new.follow(old, in: engine, change)
         engine.didChangeSettings(of: engine.scope, change)
         guard engine.rules.keepsLiftedLimits else { return try new.keep(in: engine, &change) }

@@ -262,7 +262,7 @@ public final class Execution {
         state.bufferedEvents = []
         bufferedByteCount = 0
         state.expiresMilliseconds = 0
-        if namespace?.isSpread == true { reportToRemoteSchedule() }
+        reportToRemoteSchedule()
         reduceParts((), Parts.Close(change: copy change))
         invariant(!isRunning && workflowTask.phase == .idle && activities.isEmpty, "an ended run has no task")
     }

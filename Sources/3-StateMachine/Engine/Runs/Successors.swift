@@ -30,9 +30,7 @@ final class Successor {
 
 extension RunStarts {
     func begin(_ successor: Successor, after former: Execution, _ change: inout Change) {
-        if former.outbox.messages.contains(where: { former.outbox.foreignHash(of: $0.content) != nil }) {
-            engine.update(former, &change) { $0.outbox.separateRemote(&$1) }
-        }
+        engine.deliveries.separateRemote(of: former, &change)
         former.visitParts(Parts.PassToSuccessor(next: successor), &change)
         engine.update(engine.insert(successor.state, change), &change) { run, change in
             var request = successor.state.request

@@ -90,7 +90,7 @@ struct Strays {
 
 extension Execution {
     /// A halving has given the run to another group.
-    package var isStray: Bool { namespace.map { $0.isSpread && !$0.owns(workflowHash) } ?? false }
+    package var isStray: Bool { namespace.map { !$0.owns(workflowHash) } ?? false }
 
     /// Whether replicated sums count the run. No replica deletes such a run by itself.
     package var isInSums: Bool { (isRunning || state.keepsSlots || !version.countedBusyVersions.isEmpty) && !isDropped }

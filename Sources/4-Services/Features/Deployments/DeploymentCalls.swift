@@ -223,13 +223,10 @@ struct DeploymentCalls {
     func deleteVersion(_ call: any ServiceCall, _ asked: Temporal.DeleteWorkerDeploymentVersionRequest) {
         guard let named = call.version(asked.deploymentVersion, or: asked.version) else { return }
         survey(named.deployment, in: asked.namespaceName, for: call) { record, survey in
-            // The version may be inactive by the time of the entry, which sees only the runs of the home.
-            if record?.isActive(named.build) == true, workflows.engine.namespaces[asked.namespaceName]?.isSpread == true
+            if record?.isActive(named.build) == true,
+                workflows.refusesDeletion(ofActive: named, in: asked.namespaceName, call)
             {
-                return call.fail(
-                    .failedPrecondition,
-                    "version '\(named.label)' cannot be deleted since it is current or ramping: route its tasks to another one first"
-                )
+                return
             }
             // The entry refuses an active version, with a better reason.
             if let record, !record.isActive(named.build), let place = record.place(of: named.build) {

@@ -95,4 +95,14 @@ extension Workflows {
             }
         }
     }
+
+    /// The version may be inactive by the time of the entry, which sees only the runs of the home.
+    func refusesDeletion(ofActive version: WorkerVersion, in name: String, _ call: any ServiceCall) -> Bool {
+        guard engine.namespaces[name]?.isSpread == true else { return false }
+        call.fail(
+            .failedPrecondition,
+            "version '\(version.label)' cannot be deleted since it is current or ramping: route its tasks to another one first"
+        )
+        return true
+    }
 }

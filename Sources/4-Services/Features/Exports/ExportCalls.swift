@@ -35,46 +35,7 @@ package struct ExportCalls: FeatureCalls {
             }
         }
         guard request.scope == .unheld || request.scope == .families && !request.query.isEmpty else { return read(nil) }
-        workflows.read(name, for: call) { namespace in
-            guard namespace.isSpread else { return read(nil) }
-            // The move has to find that workflow, and the schedule has to count it.
-            if let id = workflows.engine[Schedules.self]?.pausedStarter(in: namespace) {
-                return call.failAsUnavailableEverywhere(
-                    "the paused schedule '\(id)' is still starting a workflow in another group: try again")
-            }
-            lists.search(filter, in: name, for: call) { search, condition throws(StorageError) in
-                try ExportPage(request, from: position, search, condition).nextRoots()
-            } completion: {
-                survey(.init(shardNamespace: name, query: request.query, roots: $0), for: call, then: read)
-            }
-        }
-    }
-
-    /// Any shard may have members of a family.
-    private func survey(
-        _ request: SurveyFamiliesRequest, for call: any ServiceCall,
-        then proceed: @escaping ([UTF8Key: FamilyStanding]) -> Void
-    ) {
-        guard !request.roots.isEmpty else { return proceed([:]) }
-        workflows.router?.callShards(of: request.shardNamespace, timeout: workflows.patience(of: call)) { _ in
-            request
-        } completion: { result in
-            guard let shards = call.accept(ofPeer: result) else { return }
-            let roots = request.roots.map { UTF8Key($0) }
-            proceed(Dictionary(shards.flatMap { zip(roots, $0.answer.families) }) { $0.adding($1) })
-        }
-    }
-
-    private func surveyFamilies(_ call: any ServiceCall, _ request: SurveyFamiliesRequest) {
-        guard request.roots.count <= ExportPage.surveyedFamilyCountMax else {
-            return call.fail(.invalidArgument, "a call has up to \(ExportPage.surveyedFamilyCountMax) roots")
-        }
-        let lists = VisibilityCalls(workflows: workflows)
-        guard let filter = lists.filter(request.query, call) else { return }
-        lists.search(filter, in: request.shardNamespace, for: call) { search, condition throws(StorageError) in
-            let families = try Families(of: request.query, search, condition)
-            return try SurveyFamiliesResponse(families: request.roots.map(families.standing)).encoded()
-        }
+        survey(request, filter, from: position, for: call, then: read)
     }
 
     /// A parent is held before its children. Otherwise it could end, and its parent close policy would not reach them.

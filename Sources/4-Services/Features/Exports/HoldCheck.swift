@@ -24,7 +24,7 @@ struct HoldCheck {
     private(set) var messageIDs: [Int64] = []
 
     init(of run: Execution, for holder: String) {
-        guard let namespace = run.namespace, namespace.isSpread, !run.isHeld, run.isRunning else { return }
+        guard let namespace = run.namespace, !run.isHeld, run.isRunning else { return }
         // An earlier run also sends the messages that this one has inherited.
         let own = run.outbox.remote.filter { !$0.receiverID.isEmpty && $0.sender.run == run.id.index }
         messageIDs = own.map(\.key.id)

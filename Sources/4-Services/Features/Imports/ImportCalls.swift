@@ -80,21 +80,8 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
             epoch: request.epoch, phase: JournalPhase(rawValue: request.phase.rawValue),
             notes: request.notes.map { JournalNote(key: $0.key, value: $0.value) })
         guard request.phase != .unspecified else { return changeJournal(by: command, for: call) }
-        // A decision has to be later than the runs in all shards, or a restore could have it without them.
-        workflows.read(namespace, for: call) { home in
-            guard home.isSpread, let journal = home.record.journal else { return changeJournal(by: command, for: call) }
-            journals.sync(with: journal, for: call) { result in
-                guard let shards = call.accept(ofPeer: result) else { return }
-                // A recovery may have cost the home its decision. No shard could ever follow the opposite one.
-                var next = journal
-                next.phase = JournalPhase(rawValue: request.phase.rawValue)
-                let decided = shards.first { $0.phase != .copying && $0.following(next) == nil }
-                guard journal.phase == .copying, let decided else { return changeJournal(by: command, for: call) }
-                call.fail(
-                    .failedPrecondition,
-                    "another group has the import into namespace '\(namespace)' in the phase '\(decided.phase)': "
-                        + "repeat the command that has led to it")
-            }
+        journals.prepare(JournalPhase(rawValue: request.phase.rawValue), for: call) {
+            changeJournal(by: command, for: call)
         }
     }
 
@@ -106,16 +93,8 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
         }
     }
 
-    /// A change returns when all shards have it, so none of them is still open, or still takes the runs of an earlier command.
     private func report(_ journal: ImportJournal, isChanged: Bool, to call: any ServiceCall) {
-        guard !journal.id.isEmpty, journals.areSeveral else {
-            return call.respond(ImportRecord(journal, in: namespace))
-        }
-        journals.sync(with: isChanged ? journal : nil, for: call) {
-            if let shards = call.accept(ofPeer: $0) {
-                call.respond(ImportRecord(journal.summing(shards), in: namespace))
-            }
-        }
+        journals.sum(journal, isChanged: isChanged, for: call) { call.respond(ImportRecord($0, in: namespace)) }
     }
 
     private func list(_ call: any ServiceCall, _ request: ListHeldRunsRequest) {

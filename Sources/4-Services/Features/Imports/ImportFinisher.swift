@@ -61,16 +61,12 @@ final class ImportFinisher: GroupService {
         }
     }
 
-    /// The home ends the phase last, so its journal speaks for all shards.
     private func endPhase(of journal: ImportJournal, in namespace: Namespace) {
         let end = ExecutionCommand.updateImport(
             epoch: journal.epoch, phase: journal.phase == .releasing ? .released : .undone)
-        let propose = { [self] in group.propose(end, in: namespace.name) { [self] _ in busy.remove(namespace.number) } }
-        guard namespace.isSpread, namespace.isHome else { return propose() }
         guard group.node.phase != .stopped else { return }
-        ShardJournals(workflows: workflows, namespace: namespace.name).sync(with: journal) { [self] result in
-            let others = try? result.get().dropFirst()
-            if others?.allSatisfy({ $0.id == journal.id && !$0.holdsRuns }) == true { return propose() }
+        ShardJournals(workflows: workflows, namespace: namespace.name).askToEnd(journal) { [self] mayEnd in
+            if mayEnd { return group.propose(end, in: namespace.name) { [self] _ in busy.remove(namespace.number) } }
             busy.remove(namespace.number)
         }
     }

@@ -20,12 +20,48 @@ struct ShardJournals {
     let workflows: Workflows
     let namespace: String
 
-    /// A frozen namespace may be spread, too.
-    var areSeveral: Bool { workflows.engine.namespaces[namespace]?.isSpread ?? workflows.engine.hasMoved(namespace) }
+    /// A decision has to be later than the runs in all shards, or a restore could have it without them.
+    func prepare(_ phase: JournalPhase, for call: any ServiceCall, then decide: @escaping () -> Void) {
+        workflows.read(namespace, for: call) { home in
+            guard home.isSpread, let journal = home.record.journal else { return decide() }
+            sync(with: journal, for: call) { result in
+                guard let shards = call.accept(ofPeer: result) else { return }
+                // A recovery may have cost the home its decision. No shard could ever follow the opposite one.
+                var next = journal
+                next.phase = phase
+                let decided = shards.first { $0.phase != .copying && $0.following(next) == nil }
+                guard journal.phase == .copying, let decided else { return decide() }
+                call.fail(
+                    .failedPrecondition,
+                    "another group has the import into namespace '\(namespace)' in the phase '\(decided.phase)': "
+                        + "repeat the command that has led to it")
+            }
+        }
+    }
+
+    /// A change returns when all shards have it, so none of them is still open, or still takes the runs of an earlier command.
+    func sum(
+        _ journal: ImportJournal, isChanged: Bool, for call: any ServiceCall, _ body: @escaping (ImportJournal) -> Void
+    ) {
+        // A frozen namespace may be spread, too.
+        guard !journal.id.isEmpty,
+            workflows.engine.namespaces[namespace]?.isSpread ?? workflows.engine.hasMoved(namespace)
+        else { return body(journal) }
+        sync(with: isChanged ? journal : nil, for: call) { call.accept(ofPeer: $0).map { body(journal.summing($0)) } }
+    }
+
+    /// The home ends a phase last, so its journal speaks for all shards.
+    func askToEnd(_ journal: ImportJournal, completion: @escaping (_ mayEnd: Bool) -> Void) {
+        guard let own = workflows.engine.namespaces[namespace] else { return completion(false) }
+        guard own.isSpread, own.isHome else { return completion(true) }
+        sync(with: journal) { result in
+            completion((try? result.get().dropFirst())?.allSatisfy { $0.id == journal.id && !$0.holdsRuns } == true)
+        }
+    }
 
     /// Gives `completion` the journals of all shards.
     /// - Parameter home: what they have to follow first. Nil: they only answer.
-    func sync(
+    private func sync(
         with home: ImportJournal?, for call: (any ServiceCall)? = nil,
         completion: @escaping (Result<[ImportJournal], GRPCStatus>) -> Void
     ) {

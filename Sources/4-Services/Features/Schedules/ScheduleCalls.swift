@@ -9,6 +9,8 @@ import RaftoralWorkflows
 
 /// The calls of Temporal's API about one schedule.
 struct ScheduleCalls {
+    /// How long the answer to a trigger or a pause waits for another group to start the schedule's workflow, or to report its end.
+    static let triggerWaitMillisecondsMax: UInt64 = 2_000
     let workflows: Workflows
 
     /// The shortest catch-up window of a schedule. A shorter one is raised to this.
@@ -17,8 +19,6 @@ struct ScheduleCalls {
     /// Times in an answer of `ListScheduleMatchingTimes`.
     private static let matchingTimeCountMax = 1_000
     private static let futureCount = 10
-    /// How long the answer to a trigger or a pause waits for another group to start the schedule's workflow, or to report its end.
-    private static let triggerWaitMillisecondsMax: UInt64 = 2_000
 
     func register(on router: Router) {
         router.serve(createSchedule)
@@ -80,30 +80,7 @@ struct ScheduleCalls {
                 call.respond(Temporal.PatchScheduleResponse())
             }
         }
-        guard patch.triggerImmediately != nil, workflows.engine.namespaces[name]?.isSpread == true else {
-            return propose()
-        }
-        workflows.read(for: call) { _ in awaitReportOfEnd(to: id, in: name, propose) }
-    }
-
-    /// The caller of a trigger may have seen the end of the last run, whose shard has not told the home yet. It would count as an overlap.
-    private func awaitReportOfEnd(to id: String, in name: String, _ body: @escaping () -> Void) {
-        guard let namespace = workflows.engine.namespaces[name], let router = workflows.router else { return body() }
-        func running() -> ScheduledRun? {
-            workflows.engine[Schedules.self]?[id, in: namespace.number]?.progress.running
-        }
-        guard let chain = running(), !namespace.owns(id: chain.workflowID) else { return body() }
-        let (clock, timeout) = (workflows.node.clock, Nanoseconds.milliseconds(Self.triggerWaitMillisecondsMax))
-        let deadline = clock.now + timeout
-        func wait() {
-            guard running()?.firstRunID == chain.firstRunID, clock.now < deadline else { return body() }
-            _ = clock.schedule(after: .milliseconds(10), wait)
-        }
-        let request = Temporal.DescribeWorkflowExecutionRequest(
-            namespace: name, execution: .init(workflowID: chain.workflowID))
-        router.call(request, timeout: timeout) { result in
-            if (try? result.get())?.workflowExecutionInfo?.status == .running { body() } else { wait() }
-        }
+        if patch.triggerImmediately == nil { propose() } else { awaitReportOfEnd(to: id, in: name, for: call, propose) }
     }
 
     /// Callers expect the workflow of a trigger to exist when they have their answer. If it does not yet, the leader starts it.

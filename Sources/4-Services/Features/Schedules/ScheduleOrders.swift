@@ -1,3 +1,6 @@
+import RaftoralWorkflows
+import RaftoralOperatorMessages
+import RaftoralRouter
 import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
@@ -146,5 +149,32 @@ extension Schedules: MessageSource {
 
     package func didNarrow(_ namespace: Namespace, from _: HashRange, in _: ExecutionMachine) {
         if !namespace.isHome { didDelete(namespace) }
+    }
+}
+
+extension ScheduleCalls {
+    /// The caller of a trigger may have seen the end of the last run, whose shard has not told the home yet. It would count as an overlap.
+    func awaitReportOfEnd(to id: String, in name: String, for call: any ServiceCall, _ body: @escaping () -> Void) {
+        guard workflows.engine.namespaces[name]?.isSpread == true else { return body() }
+        workflows.read(for: call) { _ in awaitReportOfEnd(to: id, in: name, body) }
+    }
+
+    private func awaitReportOfEnd(to id: String, in name: String, _ body: @escaping () -> Void) {
+        guard let namespace = workflows.engine.namespaces[name], let router = workflows.router else { return body() }
+        func running() -> ScheduledRun? {
+            workflows.engine[Schedules.self]?[id, in: namespace.number]?.progress.running
+        }
+        guard let chain = running(), !namespace.owns(id: chain.workflowID) else { return body() }
+        let (clock, timeout) = (workflows.node.clock, Nanoseconds.milliseconds(Self.triggerWaitMillisecondsMax))
+        let deadline = clock.now + timeout
+        func wait() {
+            guard running()?.firstRunID == chain.firstRunID, clock.now < deadline else { return body() }
+            _ = clock.schedule(after: .milliseconds(10), wait)
+        }
+        let request = Temporal.DescribeWorkflowExecutionRequest(
+            namespace: name, execution: .init(workflowID: chain.workflowID))
+        router.call(request, timeout: timeout) { result in
+            if (try? result.get())?.workflowExecutionInfo?.status == .running { body() } else { wait() }
+        }
     }
 }

@@ -83,7 +83,16 @@ package struct WorkflowService: NamespaceService {
             ownerIncarnation: node.incarnation,
             requestID: request.requestID, trace: call.trace, namespace: namespace == defaultNamespace ? "" : namespace,
             options: request.options, seed: node.random.next(), principal: call.principal)
-        let answer = { (outcome: Result<CommandResult, CommandError>) in
+        begin(start, for: call, RoomWait())
+    }
+
+    private func begin(_ start: Command.Start, for call: any ServiceCall, _ wait: RoomWait) {
+        workflows.group.propose(.start(start)) { outcome in
+            if case .success(.refused(.quotaReached(ExecutionRejection.awaitedRoom))) = outcome,
+                wait.repeats(on: node, { begin(start, for: call, $0) })
+            {
+                return
+            }
             switch outcome {
             case .success(.started(let run, let workflowID)):
                 call.respond(StartWorkflowResponse(workflowID: workflowID, runID: run, runUUID: uuid(of: run) ?? ""))
@@ -91,12 +100,6 @@ package struct WorkflowService: NamespaceService {
             case .success(let result): call.fail(result.status.code, result.status.message + uuidNote(for: result))
             case .failure(let failure): call.fail(failure)
             }
-        }
-        guard engine.namespaces[namespace]?.isSpread == true else {
-            return workflows.group.propose(.start(start), completion: answer)
-        }
-        RoomWait.propose(on: node, while: .refused(.quotaReached(ExecutionRejection.awaitedRoom)), completion: answer) {
-            workflows.group.propose(.start(start), completion: $0)
         }
     }
 

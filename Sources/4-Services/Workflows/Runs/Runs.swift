@@ -73,7 +73,7 @@ package final class Runs {
             case .workflow(let id, let runID), .standalone(_, let id, let runID):
                 (RunName(workflowID: id, runID: runID, in: section), id)
             }
-        if scope.isSpread, !workflowID.isEmpty, !scope.owns(id: workflowID),
+        if !workflowID.isEmpty, !scope.owns(id: workflowID),
             !group.node.configuration.injectedBugs.contains(.findsStrays)
         {
             return completion(.failure(.moved))

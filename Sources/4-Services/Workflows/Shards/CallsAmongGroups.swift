@@ -1,3 +1,4 @@
+import RaftoralTransport
 import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
@@ -5,7 +6,7 @@ import RaftoralMessages
 import RaftoralRouter
 import RaftoralTemporalMessages
 
-// What the handlers of starts and tasks do otherwise in a cluster with several groups.
+// What handlers do differently in a cluster with several groups.
 
 extension ShardKey {
     package init(task bytes: [UInt8], in namespace: String) {
@@ -60,5 +61,10 @@ extension TemporalService {
             return call.fail(.invalidArgument, "the request has no failure of a workflow task")
         }
         failFirstAttempt(call, request)
+    }
+
+    /// Without a workflow id the router asks the shards in turn, and each may have a run at the token's index.
+    func codeOfForeignPageToken(for asked: Temporal.WorkflowExecution) -> GRPCCode {
+        asked.workflowID.isEmpty && engine.namespaces[namespace]?.isSpread == true ? .notFound : .invalidArgument
     }
 }

@@ -94,7 +94,7 @@ struct EvictionToken: Hashable {
         hash.add(run.state.runID)
         hash.add(worker)
         self.hash = hash.mixed
-        workflowHash = run.namespace?.isSpread == true ? run.workflowHash : 0
+        workflowHash = run.routingHash
     }
 
     init?(_ bytes: [UInt8]) {

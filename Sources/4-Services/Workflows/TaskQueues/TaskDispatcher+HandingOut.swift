@@ -78,29 +78,20 @@ extension TaskDispatcher {
 
     /// Proposes the command with the workers that wait for the tasks which it may bring.
     package func propose(
-        _ command: ExecutionCommand, in namespace: String = "", by principal: [UInt8] = [],
+        _ asked: ExecutionCommand, in namespace: String = "", by principal: [UInt8] = [], wait: RoomWait = RoomWait(),
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
-        guard command.traits.contains(.mayAwaitRoom), engine.namespaces[namespace]?.isSpread == true else {
-            return proposeOnce(command, in: namespace, by: principal, completion: completion)
-        }
-        RoomWait.propose(on: node, while: .refused(.awaitsRoom), completion: completion) { [self] in
-            proposeOnce(command, in: namespace, by: principal, completion: $0)
-        }
-    }
-
-    private func proposeOnce(
-        _ command: ExecutionCommand, in namespace: String, by principal: [UInt8],
-        completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
-    ) {
-        let command = entries.isEmpty ? command : withoutOvertaking(command, in: namespace)
+        let command = entries.isEmpty ? asked : withoutOvertaking(asked, in: namespace)
         let offers = takeOffers(for: command, in: namespace)
-        guard !offers.isEmpty else {
+        let repeated = asked.traits.contains(.mayAwaitRoom) ? asked : nil
+        guard !offers.isEmpty || repeated != nil else {
             return group.propose(command, in: namespace, by: principal, completion: completion)
         }
         group.propose(command, offers: offers, in: namespace, by: principal) { [self] result in
-            settle(offers, isKnown: result.commandError == nil)
-            completion(result)
+            if !offers.isEmpty { settle(offers, isKnown: result.commandError == nil) }
+            guard let repeated, case .success(.refused(.awaitsRoom)) = result else { return completion(result) }
+            let again = { self.propose(repeated, in: namespace, by: principal, wait: $0, completion: completion) }
+            if !wait.repeats(on: node, again) { completion(result) }
         }
     }
 

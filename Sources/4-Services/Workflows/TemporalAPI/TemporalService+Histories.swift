@@ -49,10 +49,8 @@ extension TemporalService {
         func resume(_ run: Execution) {
             let advice = "repeat the request that returned the token, or begin without a token"
             guard asked.runID.isEmpty || asked.runID == run.execution.runID else {
-                // Without a workflow id the router asks the shards in turn, and each may have a run at the token's index.
-                let isSearch = asked.workflowID.isEmpty && engine.namespaces[namespace]?.isSpread == true
                 return call.fail(
-                    isSearch ? .notFound : .invalidArgument, "next_page_token is not of run \(asked.runID): \(advice)")
+                    codeOfForeignPageToken(for: asked), "next_page_token is not of run \(asked.runID): \(advice)")
             }
             guard asked.workflowID.isEmpty || asked.workflowID.isExactly(run.execution.workflowID) else {
                 return call.fail(.notFound, "next_page_token is of no run of '\(asked.workflowID)': \(advice)")

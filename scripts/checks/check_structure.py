@@ -1,8 +1,9 @@
 """Checks the structure of the Swift sources, and prints one line for each mistake.
 
 - A type has at most 1,300 lines over all its extensions. A limit for files does not bound a type that many files extend.
-- The fields that a `RunPart` lists after `State:` are named only in the two folders of its feature.
+- The fields that a `RunPart` lists after `State:` are named only in the two folders of its feature, and in their namesakes in `Shards`.
 - `Execution.visitParts` has every `RunPart`.
+- In the engine and the services, only the folders `Shards` ask whether a namespace is spread.
 
 Relies on the indentation of swift-format. Usage: check_structure.py [REPOSITORY]
 """
@@ -18,6 +19,7 @@ from check_docs import line_of
 TYPE_LINE_COUNT_MAX = 1_300
 BLOCK = re.compile(r"^(?:[@\w()]+ )*?(?:class|struct|enum|actor|extension) ([\w.]+)[^\n]*(?<!})\n.*?^}", re.MULTILINE | re.DOTALL)
 PART = re.compile(r"^(?:/// - State: (.*)\n)?(?:\w+ )?struct (\w+): RunPart\b", re.MULTILINE)
+SHARD_BRANCH = re.compile(r"\b(?:isSpread|whenSpread|isAmongGroups)\b")
 # Other modules do not know the state of a run, except the simulator, which checks it.
 MODULES = ("Engine", "Workflows", "Features", "Legacy", "Node")
 
@@ -57,16 +59,23 @@ def part_mistakes(sources: Sources) -> Iterator[str]:
                 yield f"{home}: {part} names no fields: end its comment with a line '- State: `field`.'"
                 continue
             for path, text in sources.items():
-                is_foreign = path.parts[2] in MODULES and path.parts[2:4] not in (("Engine", feature), ("Features", feature))
+                place = tuple(name for name in path.parts[2:] if name != "Shards")[:2]
+                is_foreign = place[0] in MODULES and place not in (("Engine", feature), ("Features", feature))
                 if is_foreign and any(field in text for field in fields):
                     for line, field in uses(fields, text):
                         yield f"{path}:{line}: '{field}' is the state of {part}: use a member of that part"
 
 
+def shard_mistakes(sources: Sources) -> Iterator[str]:
+    for path, text in sources.items():
+        if path.parts[2] in MODULES and "Shards" not in path.parts and (found := SHARD_BRANCH.search(text)):
+            yield f"{path}:{line_of(text, found.start())}: '{found[0]}' branches on sharding: move that rule to the folder Shards"
+
+
 def main(root: Path) -> int:
     paths = [path.relative_to(root) for path in (root / "Sources").rglob("*.swift")]
     sources = {path: (root / path).read_text() for path in paths if "Generated" not in path.parts}
-    mistakes = sorted({*large_types(sources), *part_mistakes(sources)})
+    mistakes = sorted({*large_types(sources), *part_mistakes(sources), *shard_mistakes(sources)})
     sys.stderr.writelines(f"{mistake}\n" for mistake in mistakes)
     return 1 if mistakes else 0
 

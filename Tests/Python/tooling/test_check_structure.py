@@ -15,6 +15,7 @@ SOUND = {
     "Engine/Pauses/Pauses": PART,
     "Features/Pauses/Calls": "let last = run.state.pauses.last\n",
     "Engine/Runs/Execution": "var pauseMemory = 0\nvisitor.visit(pause, &value)  // not state.pauses\nlet count = run.pause.count\n",
+    "Engine/Shards/Pauses/Remote": "if scope.isSpread { run.state.pauses = [] }\n",
     "Base/Large": "struct Large {\n" + "    // line\n" * 1_298 + "}\n",
 }
 PLANTED = {
@@ -23,6 +24,8 @@ PLANTED = {
     "a field in another module": ("Workflows/Pauses/Rows", "\nlet all = stored.state.pauses\n", "Rows.swift:2: 'pauses'"),
     "a field of a parameter": ("Engine/Resets/Resets", "func f(next: inout ExecutionState) { next.pauses = [] }\n", "'pauses'"),
     "a field in an extension": ("Engine/Resets/Resets", "extension ExecutionState {\n    var n: Int { pauses.count }\n}\n", "'pauses'"),
+    "a field in the layer of shards": ("Engine/Shards/Resets/Remote", "run.state.pauses = []\n", "'pauses'"),
+    "a branch on sharding": ("Features/Pauses/Calls", "if scope.isSpread {}\n", "branches on sharding"),
     "a value in memory": ("Engine/Resets/Resets", "run.pauseMemory = 1\n", "'pauseMemory'"),
     "a part that no run has": ("Engine/Runs/Execution", "", "add it to Execution.visitParts"),
     "a part without fields": ("Engine/Pauses/Pauses", PART.replace("- State:", ""), "names no fields"),

@@ -49,9 +49,7 @@ struct Pollers: Sendable {
             for queue in pollers.queues where queue.versions != nil {
                 pollers.names[queue.namespaceNumber] = workflows.engine.namespaces[number: queue.namespaceNumber]?.name
             }
-            for namespace in workflows.engine.namespaces.all where namespace.isSpread {
-                pollers.shards[namespace.number] = OwnedRows(namespace)
-            }
+            pollers.shards = workflows.ownedRowsOfShards
             completion(pollers)
         }
     }

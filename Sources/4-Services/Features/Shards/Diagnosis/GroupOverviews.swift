@@ -1,3 +1,4 @@
+import RaftoralEngine
 import RaftoralBase
 import RaftoralMessages
 import RaftoralRouter
@@ -107,5 +108,11 @@ struct GroupOverviews {
         GetOverviewResponse(
             cluster: ClusterReport(), stuckQuery: Explanation.query(WaitReason.stuck),
             nowMilliseconds: workflows.node.clock.wallMilliseconds)
+    }
+}
+
+extension Workflows {
+    var ownedRowsOfShards: [Namespace.Number: OwnedRows] {
+        Dictionary(uniqueKeysWithValues: engine.namespaces.all.filter(\.isSpread).map { ($0.number, OwnedRows($0)) })
     }
 }

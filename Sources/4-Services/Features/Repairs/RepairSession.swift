@@ -85,6 +85,20 @@ struct RepairSession {
 
     // MARK: - Resetting
 
+    /// The repair has already reset a child.
+    var isHalfway = false
+
+    private var halfwayCall: AmendedCall {
+        AmendedCall(call) { outcome, _ in
+            // Callers repeat an unavailable call by themselves.
+            guard let status = outcome.status, status.code != .unavailable else { return nil }
+            let cause = status.message.dropLast(status.message.hasSuffix(".") ? 1 : 0)
+            let text = "the repair has stopped halfway, and some child workflows are running again: \(cause). "
+            let code = status.code == .resourceExhausted ? status.code : .failedPrecondition
+            return .failure(GRPCStatus(code, text + "Repeat it to continue"), nil)
+        }
+    }
+
     /// If the call ends between two resets, the next one finds those children repaired, and continues with the rest.
     /// - Parameter completion: gets a session whose call says that it has stopped halfway, if it fails.
     func reset(
@@ -92,7 +106,7 @@ struct RepairSession {
     ) {
         guard let next = children.first else { return completion(self) }
         var later = self
-        if !(call is HalfwayCall) { later.call = HalfwayCall(call) }
+        if !isHalfway { (later.call, later.isHalfway) = (halfwayCall, true) }
         let proceed = { later.reset(children: children.dropFirst(), by: principal, completion: completion) }
         let id = next.request.workflowExecution?.workflowID ?? ""
         guard workflows.engine.namespaces[namespace]?.owns(id: id) == false else {
@@ -128,31 +142,6 @@ struct RepairSession {
                 call.fail(isLost ? .unavailable : status.code, "workflow '\(workflowID)': \(status.message)")
             }
         }
-    }
-}
-
-/// The call of a repair that has already reset a child.
-private final class HalfwayCall: ServiceCall {
-    private let call: any ServiceCall
-
-    init(_ call: any ServiceCall) { self.call = call }
-
-    var onCancel: (() -> Void)? {
-        get { call.onCancel }
-        set { call.onCancel = newValue }
-    }
-    var isCancelled: Bool { call.isCancelled }
-    var trace: TraceContext? { call.trace }
-    var deadline: Nanoseconds? { call.deadline }
-
-    func respond(_ bytes: [UInt8]) { call.respond(bytes) }
-
-    /// Callers repeat an unavailable call by themselves.
-    func fail(_ status: GRPCStatus) {
-        guard status.code != .unavailable else { return call.fail(status) }
-        let cause = status.message.dropLast(status.message.hasSuffix(".") ? 1 : 0)
-        let text = "the repair has stopped halfway, and some child workflows are running again: \(cause). "
-        call.fail(status.code == .resourceExhausted ? status.code : .failedPrecondition, text + "Repeat it to continue")
     }
 }
 

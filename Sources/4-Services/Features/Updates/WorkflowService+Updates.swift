@@ -1,3 +1,4 @@
+import RaftoralTransport
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralRouter
@@ -7,7 +8,7 @@ import RaftoralWorkflows
 // Raftoral's own API waits for the outcome of an update as long as its caller does.
 extension WorkflowService {
     func update(_ caller: any ServiceCall, _ request: UpdateWorkflowRequest) {
-        let call: any ServiceCall = request.requestID.isEmpty ? NamelessUpdateCall(caller) : caller
+        let call: any ServiceCall = request.requestID.isEmpty ? caller.forNamelessUpdate : caller
         guard !request.name.isEmpty else { return call.fail(.invalidArgument, "the update's name is empty") }
         let texts = [request.name, request.requestID]
         let byteCountMax = node.limits.workflow.identifierByteCountMax
@@ -70,4 +71,16 @@ extension WorkflowService {
 
 extension UpdateOutcome {
     fileprivate var response: UpdateWorkflowResponse { UpdateWorkflowResponse(result: value, failure: failure) }
+}
+
+extension ServiceCall {
+    /// Once the run has an update without an id, another group would take a repetition for a second update.
+    fileprivate var forNamelessUpdate: AmendedCall {
+        AmendedCall(self) { outcome, call in
+            guard !call.isRepeatable, outcome.status?.isMoved == true else { return nil }
+            let reason = "a split has ended the wait for the update, which the workflow may or may not carry out: "
+            return .failure(
+                GRPCStatus(.aborted, reason + "give updates a request_id, so that the wait can continue"), nil)
+        }
+    }
 }

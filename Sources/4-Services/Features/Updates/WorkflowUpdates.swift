@@ -12,7 +12,7 @@ package enum WorkflowUpdates: FeatureCalls {
         let calls = UpdateCalls(workflows: workflows)
         calls.serve(UpdateCalls.updateWorkflowExecution, on: router)
         calls.serve(UpdateCalls.pollUpdate, on: router)
-        calls.serve(UpdateCalls.executeMultiOperation, on: router).refuse = OperationCall.refuse
+        calls.serve(UpdateCalls.executeMultiOperation, on: router).refuse = JointOperation.refuse
         WorkflowService(workflows: workflows).serve(WorkflowService.update, on: router)
     }
 }
@@ -192,8 +192,8 @@ struct UpdateCalls: NamespaceService {
         guard request.operations.count == 2, case .startWorkflow(let start)? = request.operations[0].operation,
             case .updateWorkflow(let update)? = request.operations[1].operation
         else { return call.fail(.invalidArgument, "Operations have to be exactly [Start, Update].") }
-        let updating = OperationCall(call, .update())
-        guard OperationCall(call, .start).accept(unless: start.problemBesideUpdate(in: namespace, runLimits)),
+        let updating = JointOperation.update().of(call)
+        guard JointOperation.start.of(call).accept(unless: start.problemBesideUpdate(in: namespace, runLimits)),
             updating.accept(unless: update.problem(beside: start, in: namespace, runLimits)),
             workflows.accept(update.callbacks, updating)
         else { return }
@@ -215,11 +215,11 @@ struct UpdateCalls: NamespaceService {
         _ update: Temporal.UpdateWorkflowExecutionRequest, by end: Nanoseconds
     ) {
         let command = ExecutionCommand.Start(runID: node.makeRunID(), request: start, update: update)
-        starts.propose(command, for: OperationCall(call, .start)) { result in
+        starts.propose(command, for: JointOperation.start.of(call)) { result in
             if case .success(.refused(let rejection)) = result {
                 switch rejection {
-                case .alreadyStarted, .alreadyEnded, .invalid: return rejection.fail(OperationCall(call, .start))
-                default: return rejection.fail(OperationCall(call, .update()))
+                case .alreadyStarted, .alreadyEnded, .invalid: return rejection.fail(JointOperation.start.of(call))
+                default: return rejection.fail(JointOperation.update().of(call))
                 }
             }
             guard let result = call.succeeded(result), case .started(let run, let runID, let isNew, _) = result else {
@@ -234,7 +234,7 @@ struct UpdateCalls: NamespaceService {
         _ update: Temporal.UpdateWorkflowExecutionRequest, of run: LogIndex, runID: String, isNew: Bool,
         by end: Nanoseconds
     ) {
-        let updating = OperationCall(call, .update(hasStarted: isNew))
+        let updating = JointOperation.update(hasStarted: isNew).of(call)
         // A call starts one run at most: two calls must not terminate each other's runs in turn.
         awaitUpdate(update.updateID, of: run, until: update.wantedStage, by: end, mayStart: !isNew, updating) {
             run, stage, outcome in

@@ -50,7 +50,7 @@ extension TemporalService {
         _ router: Router
     ) {
         guard router.allows(call, in: request.namespace) else { return call.fail(refusal.status) }
-        guard router.isAmongGroups else { return failFirstAttempt(RefusedCall(call, refusal.status), request) }
+        guard router.isAmongGroups else { return failFirstAttempt(refusal.ending(call), request) }
         let passed = FailRefusedTaskRequest(namespace: request.namespaceName, request: request.encoded())
         let timeout = Nanoseconds.milliseconds(node.limits.node.proposalTimeoutMilliseconds)
         router.call(passed, timeout: timeout) { _ in call.fail(refusal.status) }

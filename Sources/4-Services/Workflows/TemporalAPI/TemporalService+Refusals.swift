@@ -25,7 +25,7 @@ extension TemporalService {
     func failWorkflowTask(_ call: any ServiceCall, _ refusal: RequestRefusal, completion: [UInt8], _ router: Router) {
         var request = Temporal.RespondWorkflowTaskFailedRequest(refusal, completion: completion)
         guard request.namespace.isEmpty else { return failWorkflowTask(call, refusal, request, router) }
-        let (unnamed, search) = (request, RefusedCall(call, refusal.status))
+        let (unnamed, search) = (request, refusal.ending(call))
         let proceed = { (name: String) in
             request.namespace = name
             failWorkflowTask(call, refusal, request, router)
@@ -44,20 +44,6 @@ extension TemporalService {
             }
         }
     }
-}
-
-/// A call that ends with its refusal, whatever the outcome of the work that is done for it.
-final class RefusedCall: WrappingCall {
-    let wrapped: any ServiceCall
-    private let refusal: GRPCStatus
-
-    init(_ call: any ServiceCall, _ refusal: GRPCStatus) {
-        wrapped = call
-        self.refusal = refusal
-    }
-
-    func respond(_ bytes: [UInt8]) { wrapped.fail(refusal) }
-    func fail(_ status: GRPCStatus) { wrapped.fail(refusal) }
 }
 
 extension Temporal.RespondWorkflowTaskFailedRequest {
@@ -111,4 +97,7 @@ extension RequestRefusal {
         if path.first == "messages" { return .badUpdateWorkflowExecutionMessage }
         return path.dropFirst().first.flatMap { Self.commandCauses[$0] } ?? .workflowWorkerUnhandledFailure
     }
+
+    /// A call that ends with this refusal, whatever the outcome of the work that is done for it.
+    func ending(_ call: any ServiceCall) -> AmendedCall { AmendedCall(call) { _, _ in .failure(status, nil) } }
 }

@@ -75,7 +75,7 @@ package final class Lobbies: GroupService {
         }
     }
 
-    private func close(with outcome: VisitCall.Outcome, where isMeant: (Lobby) -> Bool) {
+    private func close(with outcome: CallOutcome, where isMeant: (Lobby) -> Bool) {
         for (lobby, _) in lobbies.values.filter({ isMeant($0.lobby) }).ordered(by: { $0.number < $1.number }) {
             lobby.close(with: outcome)
         }

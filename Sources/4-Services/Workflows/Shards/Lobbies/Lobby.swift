@@ -106,7 +106,7 @@ final class Lobby {
     func isUnused(since time: Nanoseconds) -> Bool { pollCount == 0 && usedAt <= time }
 
     /// Ends the watches and the waiting polls. A poll that visits a shard ends with its visit.
-    func close(with outcome: VisitCall.Outcome = .answer([])) {
+    func close(with outcome: CallOutcome = .answer([])) {
         guard !isClosed else { return }
         isClosed = true
         lobbies.remove(self)
@@ -147,17 +147,13 @@ final class Lobby {
         if pollCount == 0 { close() }
     }
 
-    private func end(_ poll: Poll, with outcome: VisitCall.Outcome?) {
+    private func end(_ poll: Poll, with outcome: CallOutcome?) {
         poll.timer.take()?.cancel()
         poll.call.onCancel = nil
         pollCount -= 1
         lobbies.pollCount -= 1
         usedAt = now
-        switch outcome {
-        case .answer(let bytes): poll.call.respond(bytes)
-        case .failure(let status, let details): poll.call.fail(status, details: details)
-        case nil: break
-        }
+        outcome?.give(to: poll.call)
     }
 
     // MARK: - Deciding
@@ -238,7 +234,7 @@ final class Lobby {
     }
 
     /// This node's own dispatcher may be the caller, so nothing is sent from here.
-    private func didVisit(_ shard: Shard, with poll: Poll, _ outcome: VisitCall.Outcome) {
+    private func didVisit(_ shard: Shard, with poll: Poll, _ outcome: CallOutcome) {
         poll.visit = nil
         poll.visitTimer.take()?.cancel()
         let now = now
@@ -268,7 +264,7 @@ final class Lobby {
         didVisit(shard, with: poll, .answer([]))
     }
 
-    private func didVisitLate(_ shard: Shard, _ outcome: VisitCall.Outcome) {
+    private func didVisitLate(_ shard: Shard, _ outcome: CallOutcome) {
         shard.overdueCount -= 1
         if case .answer(let task) = outcome, !task.isEmpty {
             reached("a shard's task arrives after its poll has left")
@@ -313,7 +309,7 @@ final class Lobby {
         send(call, shard.first)
     }
 
-    private func didWatch(_ shard: Shard, _ outcome: VisitCall.Outcome) {
+    private func didWatch(_ shard: Shard, _ outcome: CallOutcome) {
         switch outcome {
         case .answer(let bytes):
             guard let notice = try? TaskNotice(decoding: bytes), notice.lastHash > shard.first else { return close() }

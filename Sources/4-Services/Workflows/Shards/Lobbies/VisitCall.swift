@@ -5,11 +5,6 @@ import RaftoralTransport
 
 /// A poll or a watch on its way from a lobby to one shard and back.
 final class VisitCall: ServiceCall {
-    enum Outcome {
-        case answer([UInt8])
-        case failure(GRPCStatus, StatusDetails?)
-    }
-
     let visit: PollVisit?
     let deadline: Nanoseconds?
     var callID = ""
@@ -17,12 +12,12 @@ final class VisitCall: ServiceCall {
     var onCancel: (() -> Void)?
     /// The worker's call. A watch has none, and neither has an overdue visit.
     private var poll: (any ServiceCall)?
-    private var completion: ((VisitCall, Outcome) -> Void)?
+    private var completion: ((VisitCall, CallOutcome) -> Void)?
     private var isWithdrawn = false
 
     init(
         _ visit: PollVisit, of poll: (any ServiceCall)?, deadline: Nanoseconds?,
-        completion: @escaping (VisitCall, Outcome) -> Void
+        completion: @escaping (VisitCall, CallOutcome) -> Void
     ) {
         (self.visit, self.poll, self.deadline, self.completion) = (visit, poll, deadline, completion)
     }
@@ -31,7 +26,7 @@ final class VisitCall: ServiceCall {
     var isCancelled: Bool { isWithdrawn || poll?.isCancelled == true }
 
     /// Lets the visit continue without the worker's call, and with another completion.
-    func detach(completion: @escaping (VisitCall, Outcome) -> Void) { (poll, self.completion) = (nil, completion) }
+    func detach(completion: @escaping (VisitCall, CallOutcome) -> Void) { (poll, self.completion) = (nil, completion) }
 
     func cancel() {
         guard completion.take() != nil else { return }
@@ -43,7 +38,7 @@ final class VisitCall: ServiceCall {
     func fail(_ status: GRPCStatus) { fail(status, details: nil) }
     func fail(_ status: GRPCStatus, details: StatusDetails?) { end(with: .failure(status, details)) }
 
-    private func end(with outcome: Outcome) {
+    private func end(with outcome: CallOutcome) {
         onCancel = nil
         completion.take()?(self, outcome)
     }

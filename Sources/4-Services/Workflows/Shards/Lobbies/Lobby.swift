@@ -43,12 +43,19 @@ final class Lobby {
     private static let retryMilliseconds: UInt64 = 500
 
     private final class Poll {
+        enum State {
+            /// The poll is in `waiting`.
+            case waiting
+            /// - Parameter hasExpired: its time is up, so it ends with this visit.
+            case visiting(VisitCall, overdue: any ScheduledTimer, hasExpired: Bool)
+            case ended
+        }
+
         let call: any ServiceCall
         let arrival: Nanoseconds
         let expiry: Nanoseconds
-        var timer: (any ScheduledTimer)?
-        var visit: VisitCall?
-        var visitTimer: (any ScheduledTimer)?
+        var state = State.waiting
+        var expiryTimer: (any ScheduledTimer)?
 
         init(_ call: any ServiceCall, arrival: Nanoseconds, expiry: Nanoseconds) {
             (self.call, self.arrival, self.expiry) = (call, arrival, expiry)
@@ -124,31 +131,43 @@ final class Lobby {
         let poll = Poll(call, arrival: now, expiry: now + patience)
         pollCount += 1
         lobbies.pollCount += 1
-        poll.timer = node.clock.schedule(after: patience) { [self] in
-            poll.timer = nil
-            if withdraw(poll) { end(poll, with: .answer([])) }
-        }
+        poll.expiryTimer = node.clock.schedule(after: patience) { [self] in expire(poll) }
         call.onCancel = { [self] in cancel(poll) }
         // A poll with an id was forwarded while the namespace was whole, and the answer with its task may have been lost.
         if call.callID.isEmpty { waiting.append(poll) } else { visit(shards[0], with: poll, keepsID: true) }
         advance()
     }
 
-    private func withdraw(_ poll: Poll) -> Bool {
-        waiting.firstIndex { $0 === poll }.map { waiting.remove(at: $0) } != nil
+    private func withdraw(_ poll: Poll) {
+        if let index = waiting.firstIndex(where: { $0 === poll }) { _ = waiting.remove(at: index) }
+    }
+
+    private func expire(_ poll: Poll) {
+        switch poll.state {
+        case .waiting:
+            withdraw(poll)
+            end(poll, with: .answer([]))
+        case .visiting(let visit, let overdue, _): poll.state = .visiting(visit, overdue: overdue, hasExpired: true)
+        case .ended: return
+        }
     }
 
     private func cancel(_ poll: Poll) {
-        guard poll.visit != nil || withdraw(poll) else { return }
-        poll.visitTimer.take()?.cancel()
-        poll.visit.take()?.cancel()
+        switch poll.state {
+        case .waiting: withdraw(poll)
+        case .visiting(let visit, let overdue, _):
+            overdue.cancel()
+            visit.cancel()
+        case .ended: return
+        }
         end(poll, with: nil)
         // Without the watches, other workers get the tasks of a sticky queue at once.
         if pollCount == 0 { close() }
     }
 
     private func end(_ poll: Poll, with outcome: CallOutcome?) {
-        poll.timer.take()?.cancel()
+        poll.state = .ended
+        poll.expiryTimer.take()?.cancel()
         poll.call.onCancel = nil
         pollCount -= 1
         lobbies.pollCount -= 1
@@ -226,19 +245,22 @@ final class Lobby {
             didVisit(shard, with: poll, $1)
         }
         if keepsID { (call.callID, call.copy) = (poll.call.callID, poll.call.copy) }
-        poll.visit = call
-        poll.visitTimer = node.clock.schedule(after: .milliseconds(Self.visitMillisecondsMax)) { [self] in
-            release(poll, from: shard)
+        let overdue = node.clock.schedule(after: .milliseconds(Self.visitMillisecondsMax)) { [self] in
+            release(poll, from: call, at: shard)
         }
+        poll.state = .visiting(call, overdue: overdue, hasExpired: false)
         send(call, shard.first)
     }
 
     /// This node's own dispatcher may be the caller, so nothing is sent from here.
     private func didVisit(_ shard: Shard, with poll: Poll, _ outcome: CallOutcome) {
-        poll.visit = nil
-        poll.visitTimer.take()?.cancel()
+        guard case .visiting(_, let overdue, let hasExpired) = poll.state else {
+            invariantBroken("a visit ends once, and only while it has its poll")
+        }
+        overdue.cancel()
+        poll.state = .waiting
         let now = now
-        var mayWait = !isClosed && poll.timer != nil
+        var mayWait = !isClosed && !hasExpired
         switch outcome {
         case .answer(let task) where !task.isEmpty:
             shard.creditCount = now < shard.busyUntil ? min(shard.creditCount + 1, pollCount) : 0
@@ -254,10 +276,10 @@ final class Lobby {
     }
 
     /// Takes the poll from its overdue visit. The shard gets no further poll until it sends a new notice.
-    private func release(_ poll: Poll, from shard: Shard) {
+    private func release(_ poll: Poll, from visit: VisitCall, at shard: Shard) {
         reached("a poll's visit to a shard is overdue")
         shard.overdueCount += 1
-        poll.visit?.detach { [self] _, outcome in
+        visit.detach { [self] _, outcome in
             // This node's own dispatcher may be in the middle of its queue.
             _ = node.clock.schedule(after: 0) { [self] in didVisitLate(shard, outcome) }
         }

@@ -162,9 +162,11 @@ final class LeaseTests: ClusterOfThree {
         let group = clusters[1].group
         machines[1].loop.deliver { [limits] in
             let bytes = [UInt8](repeating: 0xFF, count: 8)
-            for _ in 0..<limits.node.pendingProposalCountMax { group.propose(bytes, nil, byteCountMax: .max) { _ in } }
+            for _ in 0..<limits.node.pendingProposalCountMax {
+                group.replicate(bytes, nil, byteCountMax: .max) { _ in }
+            }
             for payload in [bytes, FenceEntry.renewal(boundMilliseconds: 4_000, members: []).encoded] {
-                group.propose(payload, nil, byteCountMax: .max) { outcomes.append((try? $0.get()) != nil) }
+                group.replicate(payload, nil, byteCountMax: .max) { outcomes.append((try? $0.get()) != nil) }
             }
         }
         waitUntil("both have ended") { outcomes.count == 2 }

@@ -235,7 +235,7 @@ final class TestGroup: Group {
 
     func readBarrier(completion: @escaping (Result<Void, CommandError>) -> Void) { completion(.success(())) }
 
-    func propose(
+    func replicate(
         _ payload: [UInt8], _ proposal: AnyObject?, byteCountMax: Int,
         completion: @escaping (Result<Void, CommandError>) -> Void
     ) {

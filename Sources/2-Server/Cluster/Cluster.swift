@@ -245,7 +245,7 @@ public final class Cluster {
         catchUps.advance()
         for group in groups {
             if group === localGroup.raft { localGroup.runDeferred(isWriting: writes.state == .writing) }
-            group.propose(now: now, milliseconds: time.stampMilliseconds(for: group))
+            group.submitProposals(now: now, milliseconds: time.stampMilliseconds(for: group))
             group.askForReads(now: now)
         }
         for group in groups { group.takeTurn(now: now) { carryOut($0, of: group) } }

@@ -61,8 +61,8 @@ package final class Router {
     let environment: Environment
     let limits: Limits
     var groups: GroupRouter?
-    private var leader = NodeID.none
-    private let leaderChannels: ChannelPool
+    var leader = NodeID.none
+    let leaderChannels: ChannelPool
     private var methods = Dictionary(uniqueKeysWithValues: Method.all.map { ($0.path, $0) })
     /// `Route<Request>` by the type of the request.
     private var routes: [ObjectIdentifier: AnyObject] = [:]
@@ -105,9 +105,9 @@ package final class Router {
         server.unary(route.method.path) { [self] call, bytes in
             if isSheddable, shed(call, bytes, needing: route.method.role) { return }
             if causesEvents, let identify { call.principal = call.authorization?.principal ?? identify(call.caller) }
-            receive(call, bytes, route, check)
+            decode(call, bytes, route, check)
         }
-        encodedRoutes[route.method.path] = { $0.receive($1, $2, route, check) }
+        encodedRoutes[route.method.path] = { $0.decode($1, $2, route, check) }
         if route.method.path != ForwardedCall.methodPath { forwardedRoutes[route.method.path] = route }
         return route
     }
@@ -123,7 +123,7 @@ package final class Router {
     }
 
     @inline(__always)
-    private func receive<Request>(
+    private func decode<Request>(
         _ call: any ServiceCall, _ bytes: UnsafeRawBufferPointer, _ route: Route<Request>, _ check: RequestCheck?
     ) {
         if let refusal = check?(bytes) { return route.refuse(call, refusal, bytes) }
@@ -155,19 +155,18 @@ package final class Router {
         if access != nil, let refusal = refusal(of: call, route.method, in: request.requestedNamespace) {
             return call.fail(refusal)
         }
-        if isAmongGroups, route.method.group != .own {
-            return routeToGroup(timed(call, route), request, route, byteCount: byteCount)
+        let leavesForGroup = isAmongGroups && route.method.group != .own
+        if !leavesForGroup, route.countsForQuota, !call.isRepeated,
+            !admission.tenants.charge(call, to: request.namespaceName)
+        {
+            return
         }
-        if route.countsForQuota, !call.isRepeated, !admission.tenants.charge(call, to: request.namespaceName) { return }
-        dispatch(
-            timed(guarded(watchingForHalving(call, request, route), route), route), request, route, byteCount: byteCount
-        )
-    }
-
-    @inline(__always)
-    private func timed<Request>(_ call: any ServiceCall, _ route: Route<Request>) -> any ServiceCall {
-        guard let timeout = route.timeoutMilliseconds, call.deadline == nil else { return call }
-        return TimedCall(call, timeoutMilliseconds: timeout, environment.clock)
+        var call = call
+        if let timeout = route.timeoutMilliseconds, call.deadline == nil {
+            call = TimedCall(call, timeoutMilliseconds: timeout, environment.clock)
+        }
+        if leavesForGroup { return routeToGroup(call, request, route, byteCount: byteCount) }
+        serveInGroup(watchingForHalving(call, request, route), request, route, byteCount: byteCount)
     }
 
     package func serve(stream path: String, _ handler: @escaping (ServerStream) -> Void) {
@@ -317,17 +316,21 @@ package final class Router {
             if typed.method.group == .namespace, groups != nil {
                 call.onMoved = { [weak self] in self?.routeToGroup($0, request, typed, by: routing) }
             }
-            dispatch(guarded(watchingForHalving(call, request, typed), typed), request, typed)
+            serveInGroup(watchingForHalving(call, request, typed), request, typed, byteCount: nil)
         }
         return { call.giveUp(GRPCStatus(.cancelled, "the caller was cancelled")) }
     }
 
-    func guarded<Request>(_ call: any ServiceCall, _ route: Route<Request>) -> any ServiceCall {
-        route.needsLease && answers.isInForce
-            ? answers.guarding(call, acknowledges: route.method.acknowledges, abandon: route.abandon) : call
+    /// Each call comes here once, in the group that answers it.
+    /// - Parameter byteCount: of the request; nil for a call that does not wait for admission.
+    @inline(__always)
+    func serveInGroup<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>, byteCount: Int?) {
+        guard route.needsLease, answers.isInForce else { return dispatch(call, request, route, byteCount: byteCount) }
+        let guarded = answers.guarding(call, acknowledges: route.method.acknowledges, abandon: route.abandon)
+        dispatch(guarded, request, route, byteCount: byteCount)
     }
 
-    /// - Parameter byteCount: of the request; nil for a call that does not wait for admission.
+    /// Takes the steps from the lease to the handler. A call that has had to wait takes them again.
     func dispatch<Request>(
         _ call: any ServiceCall, _ request: Request, _ route: Route<Request>, byteCount: Int? = nil
     ) {
@@ -365,66 +368,10 @@ package final class Router {
         admission.wait(call, kind, of: name, byteCount: byteCount) { [self] in dispatch(call, request, route) }
     }
 
-    // MARK: - Forwarding
-
-    private func receive(_ call: any ServiceCall, forwarded: ForwardedCall) {
-        let route = forwardedRoutes[forwarded.method]
-        // A large read waits for room on the connection, as that of a client does. Nothing else may run twice.
-        if forwarded.routing == nil || route?.method.isRepeatable != true { call.forbidRepetition() }
-        if let route, let routing = forwarded.routing, let groups {
-            return groups.server.receive(call, forwarded, routing, route, self)
-        }
-        let call = RelayedCall(call, id: forwarded.callID, copy: forwarded.copy, isForwarded: true)
-        guard let route, route.method.node == .leader else {
-            return call.fail(.unimplemented, "\(forwarded.method.prefix(256)) is answered by every node")
-        }
-        do {
-            try route.decode(forwarded.request).dispatch(call, by: self, byteCount: forwarded.request.count)
-        } catch {
-            call.fail(.invalidArgument, "\(error)")
-        }
-    }
-
-    /// Has the leader answer the call. Tries again with the next leader, as long as the caller waits.
-    private func forward<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>) {
-        // The node that was asked looks for the new leader.
-        guard !call.isForwarded else { return call.fail(.unavailable, "this node does not lead any more") }
-        guard !call.isCancelled else { return }
-        guard group.isRunning else { return call.fail(CommandError.shuttingDown) }
-        let call = call as? RelayedCall ?? RelayedCall(call, id: group.makeRequestID(), isForwarded: false)
-        let retry = { [self] in
-            _ = environment.clock.schedule(after: .milliseconds(20)) { [self] in
-                if isAmongGroups, route.method.group != .own { return routeToGroup(call, request, route) }
-                if !call.isCancelled { dispatch(call, request, route) }
-            }
-        }
-        guard let address = group.leaderAddress else { return retry() }
-        let now = environment.clock.now
-        let timeout = call.deadline.map { $0 - min($0, now) } ?? .milliseconds(2 * limits.node.pollMilliseconds)
-        let message = call.passOn(route.method.path, request.encoded())
-        let forwarded = leaderChannels.call(
-            RaftServicePath.forward, message.encoded(), at: address, timeout: max(1, timeout)
-        ) { result in
-            switch result {
-            case .success(let bytes):
-                guard let answer = try? ForwardedAnswer(decoding: bytes) else {
-                    return call.fail(.internalError, "the leader's answer cannot be read")
-                }
-                if call.isCancelled { route.abandon?(answer.response) }
-                answer.give(to: call)
-            case .failure(let status) where status.code == .unavailable: retry()
-            case .failure(let status): call.fail(status)
-            }
-        }
-        call.onCancel = { [weak forwarded] in forwarded?.cancel() }
-    }
-
-    /// Takes forwarded calls away from a former leader. One that has died says nothing, and a poll would wait there until its
-    /// connection is found to be dead.
-    package func follow(leader newLeader: NodeID) {
-        guard newLeader != .none, newLeader != leader else { return }
-        leader = newLeader
-        leaderChannels.close()
+    /// The cluster may have got further groups while the call has looked for its leader.
+    func resume<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>) {
+        if isAmongGroups, route.method.group != .own { return routeToGroup(call, request, route) }
+        if !call.isCancelled { dispatch(call, request, route) }
     }
 
     package func close() {

@@ -67,7 +67,7 @@ public final class Node {
         ColdStores.start(coldStores, in: workflows)
         cluster.add(workflows)
         if let skipper = TestService.start(in: workflows, cluster.router) { cluster.add(skipper) }
-        cluster.onCommand = workflows.propose
+        cluster.onCommand = workflows.serveCommand
         return workflows
     }
 

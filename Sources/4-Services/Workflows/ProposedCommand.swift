@@ -73,7 +73,7 @@ extension ProposedCommand.Content {
 extension Group {
     func propose(_ command: Command, completion: @escaping (Result<CommandResult, CommandError>) -> Void) {
         let proposal = ProposedCommand(command.isFreeOfNUL ? .own(command) : nil)
-        propose(command.encoded(), proposal, byteCountMax: node.limits.node.commandByteCountMax) { outcome in
+        replicate(command.encoded(), proposal, byteCountMax: node.limits.node.commandByteCountMax) { outcome in
             // A peer may send a command of the engine within one of this kind.
             let result = proposal.commandResult ?? proposal.executionResult.map { _ in .recorded }
             completion(outcome.flatMap { result.map { .success($0) } ?? .failure(.unreadable) })
@@ -91,7 +91,7 @@ extension Group {
         let payload = ProposedCommand.payload(command, offers: offers, in: namespace, by: principal)
         let isLarge = payload.count > node.limits.node.commandByteCountMax && protocolLevel >= Version.rulesLevel
         let byteCountMax = isLarge ? node.limits.largeMessageByteCountMax : node.limits.node.commandByteCountMax
-        propose(payload, proposal, byteCountMax: byteCountMax) { outcome in
+        replicate(payload, proposal, byteCountMax: byteCountMax) { outcome in
             let result: Result<ExecutionResult, CommandError> = outcome.flatMap {
                 if let result = proposal.executionResult.take() { .success(result) } else { .failure(.unreadable) }
             }

@@ -156,7 +156,7 @@ package final class Workflows: GroupService {
     }
 
     /// Answers `SendMessage` with a command, once that is applied.
-    package func propose(_ call: any ServiceCall, _ envelope: RaftEnvelope) {
+    package func serveCommand(_ call: any ServiceCall, _ envelope: RaftEnvelope) {
         guard let command = envelope.command, envelope.groupID == .membership || envelope.groupID == group.id else {
             return call.respond(
                 MessageResponse(success: false, error: "there is no workflow group \(envelope.groupID) here"))

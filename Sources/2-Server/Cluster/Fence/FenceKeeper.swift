@@ -81,7 +81,7 @@ final class FenceKeeper {
     }
 
     private func propose(_ entry: FenceEntry, completion: @escaping (_ isApplied: Bool) -> Void) {
-        group.propose(entry.encoded, nil, byteCountMax: .max) { [self] result in
+        group.replicate(entry.encoded, nil, byteCountMax: .max) { [self] result in
             let isApplied = (try? result.get()) != nil
             if !isApplied { retryAt = node.clock.now + .milliseconds(node.limits.node.reconcileMilliseconds) }
             completion(isApplied)
@@ -135,7 +135,7 @@ final class FenceKeeper {
             }
         }
         (isProposing, fence.wasAskedToStop) = (true, true)
-        group.propose(FenceEntry.stop(successor: "").encoded, nil, byteCountMax: .max) { [self] result in
+        group.replicate(FenceEntry.stop(successor: "").encoded, nil, byteCountMax: .max) { [self] result in
             isProposing = false
             if case .failure(let error) = result { call.fail(error) } else { stop(call, request) }
         }

@@ -44,7 +44,7 @@ package protocol Group: AnyObject {
     func failureTime(of member: NodeID) -> Nanoseconds
 
     /// Calls `completion` once. After a success the machine has applied the payload, with `proposal`.
-    func propose(
+    func replicate(
         _ payload: [UInt8], _ proposal: AnyObject?, byteCountMax: Int,
         completion: @escaping (Result<Void, CommandError>) -> Void)
     /// Calls `body` at the last moment at which a proposal still joins the next write of the log, or earlier if other proposals leave.

@@ -78,7 +78,7 @@ final class LocalGroup: Group, RoutedGroup {
 
     // MARK: - Proposals
 
-    func propose(
+    func replicate(
         _ payload: [UInt8], _ proposal: AnyObject?, byteCountMax: Int,
         completion answer: @escaping CallerAnswer.Completion
     ) {

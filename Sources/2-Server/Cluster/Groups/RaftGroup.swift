@@ -171,7 +171,7 @@ final class RaftGroup {
     }
 
     /// Hands waiting proposals to Raft, which appends them here or forwards them to the leader.
-    func propose(now: Nanoseconds, milliseconds: @autoclosure () -> Int64) {
+    func submitProposals(now: Nanoseconds, milliseconds: @autoclosure () -> Int64) {
         while proposals.hasUnproposed, leader != .none {
             let stamp = isLeader ? milliseconds() : nil
             let batch = proposals.nextBatch(byteCountMax: limits.raft.messageByteCountMax, now: now, stamp: stamp)

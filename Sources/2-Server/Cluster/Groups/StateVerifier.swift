@@ -46,7 +46,7 @@ final class StateVerifier {
     func register(on router: Router, _ group: LocalGroup) {
         router.serve { (call, request: BeginVerifyRequest) in
             let mark = VerifyMark(id: group.node.random.next(), after: request.afterIndex)
-            group.propose(mark.encoded, nil, byteCountMax: .max) { result in
+            group.replicate(mark.encoded, nil, byteCountMax: .max) { result in
                 switch result {
                 case .success: call.respond(BeginVerifyResponse(verifyID: mark.id))
                 case .failure(let error): call.fail(error)

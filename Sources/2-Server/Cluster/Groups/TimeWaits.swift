@@ -76,7 +76,8 @@ final class TimeWaits {
         guard let latest = waits.lazy.map(\.milliseconds).filter({ $0 <= end }).max() else { return }
         time.raise(to: latest, for: group.raft)
         isProposing = true
-        group.propose(group.raft.machine.payload(for: .time), nil, byteCountMax: node.limits.node.commandByteCountMax) {
+        group.replicate(group.raft.machine.payload(for: .time), nil, byteCountMax: node.limits.node.commandByteCountMax)
+        {
             [self] result in
             isProposing = false
             // Otherwise the next tick tries again.

@@ -244,7 +244,7 @@ extension LocalGroup {
     /// For group 0.
     func propose(_ command: MembershipCommand, completion: @escaping (Result<MembershipResult, CommandError>) -> Void) {
         let proposal = MembershipMachine.Proposal()
-        propose(command.encoded(), proposal, byteCountMax: node.limits.node.commandByteCountMax) { outcome in
+        replicate(command.encoded(), proposal, byteCountMax: node.limits.node.commandByteCountMax) { outcome in
             completion(outcome.flatMap { proposal.result.map { .success($0) } ?? .failure(.unreadable) })
         }
     }

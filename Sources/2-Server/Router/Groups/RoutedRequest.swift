@@ -60,7 +60,7 @@ final class TypedRequest<Request: MethodRequest>: RoutedRequest {
     func serveSpread(_ call: any ServiceCall) { route.shards.serveSpread(call, request) }
 
     func dispatch(_ call: any ServiceCall, by router: Router, byteCount: Int?) {
-        router.dispatch(router.guarded(call, route), request, route, byteCount: byteCount)
+        router.serveInGroup(call, request, route, byteCount: byteCount)
     }
 
     func findNamespace(for call: any ServiceCall, _ body: @escaping (String) -> Void) {

@@ -215,7 +215,7 @@ struct UpdateCalls: NamespaceService {
         _ update: Temporal.UpdateWorkflowExecutionRequest, by end: Nanoseconds
     ) {
         let command = ExecutionCommand.Start(runID: node.makeRunID(), request: start, update: update)
-        starts.propose(command, for: JointOperation.start.of(call)) { result in
+        starts.begin(command, for: JointOperation.start.of(call)) { result in
             if case .success(.refused(let rejection)) = result {
                 switch rejection {
                 case .alreadyStarted, .alreadyEnded, .invalid: return rejection.fail(JointOperation.start.of(call))

@@ -72,11 +72,11 @@ package struct TemporalService: NamespaceService {
         _ start: ExecutionCommand.Start, for call: any ServiceCall,
         response: @escaping (ExecutionResult) -> (any WireMessage)?
     ) {
-        propose(start, for: call) { call.respond(to: $0, with: response) }
+        begin(start, for: call) { call.respond(to: $0, with: response) }
     }
 
     /// Proposes the start. Below protocol level 7 the command tells the engine about an earlier run that it has forgotten.
-    package func propose(
+    package func begin(
         _ start: ExecutionCommand.Start, for call: any ServiceCall,
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
@@ -84,36 +84,30 @@ package struct TemporalService: NamespaceService {
         if let zone = CronSchedule.zoneName(in: start.request.cronSchedule), engine.zones[zone] == nil {
             return workflows.zones.load(zone, for: call) { problem in
                 guard call.accept(unless: problem.map { "Invalid CronSchedule: \($0)" }) else { return }
-                propose(start, for: call, completion: completion)
+                begin(start, for: call, completion: completion)
             }
         }
         guard start.request.versioningOverride.isEmpty || workflows.hasDeployments(call) else { return }
         guard let start = withFunction(start, call) else { return }
+        func send(_ start: ExecutionCommand.Start) {
+            dispatcher.propose(.start(start), in: namespace, by: call.principal) { result in
+                // Runs were forgotten in the meantime, this one's predecessor perhaps among them.
+                guard case .success(.refused(.outdated)) = result, !call.isCancelled else { return completion(result) }
+                begin(start, for: call, completion: completion)
+            }
+        }
         let id = start.request.workflowID
         guard engine.starts.needsFormerRun(id, start.request.workflowIDReusePolicy) else {
-            return propose(start, orAgainFor: call, completion)
+            return send(start)
         }
         runs.formerRun(id) { result in
             switch result {
             case .success(let former):
                 var start = start
                 start.former = former
-                propose(start, orAgainFor: call, completion)
+                send(start)
             case .failure(let status): call.fail(status)
             }
-        }
-    }
-
-    private func propose(
-        _ start: ExecutionCommand.Start, orAgainFor call: any ServiceCall,
-        _ completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
-    ) {
-        dispatcher.propose(.start(start), in: namespace, by: call.principal) { result in
-            // Runs were forgotten in the meantime, this one's predecessor perhaps among them.
-            if case .success(.refused(.outdated)) = result, !call.isCancelled {
-                return propose(start, for: call, completion: completion)
-            }
-            completion(result)
         }
     }
 

@@ -255,7 +255,7 @@ final class SimulatedGroups {
             : .split(plan: plan.groupID, founders: plan.founders, namespaces: places)
         leader.loop?.deliver {
             guard let cluster = leader.cluster else { return }
-            cluster.group.propose(cluster.machine.payload(for: entry), nil, byteCountMax: .max) { _ in }
+            cluster.group.replicate(cluster.machine.payload(for: entry), nil, byteCountMax: .max) { _ in }
         }
     }
 

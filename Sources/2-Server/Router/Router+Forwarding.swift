@@ -1,0 +1,66 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralProtobuf
+import RaftoralTransport
+
+// Calls that one node passes to another. With one group they go to the leader, in the form that release 0.3.0 knows.
+extension Router {
+    func receive(_ call: any ServiceCall, forwarded: ForwardedCall) {
+        let route = forwardedRoutes[forwarded.method]
+        // A large read waits for room on the connection, as that of a client does. Nothing else may run twice.
+        if forwarded.routing == nil || route?.method.isRepeatable != true { call.forbidRepetition() }
+        if let route, let routing = forwarded.routing, let groups {
+            return groups.server.receive(call, forwarded, routing, route, self)
+        }
+        let call = RelayedCall(call, id: forwarded.callID, copy: forwarded.copy, isForwarded: true)
+        guard let route, route.method.node == .leader else {
+            return call.fail(.unimplemented, "\(forwarded.method.prefix(256)) is answered by every node")
+        }
+        do {
+            try route.decode(forwarded.request).dispatch(call, by: self, byteCount: forwarded.request.count)
+        } catch {
+            call.fail(.invalidArgument, "\(error)")
+        }
+    }
+
+    /// Has the leader answer the call. Tries again with the next leader, as long as the caller waits.
+    func forward<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>) {
+        // The node that was asked looks for the new leader.
+        guard !call.isForwarded else { return call.fail(.unavailable, "this node does not lead any more") }
+        guard !call.isCancelled else { return }
+        guard group.isRunning else { return call.fail(CommandError.shuttingDown) }
+        let call = call as? RelayedCall ?? RelayedCall(call, id: group.makeRequestID(), isForwarded: false)
+        let retry = { [self] in
+            _ = environment.clock.schedule(after: .milliseconds(20)) { [self] in
+                resume(call, request, route)
+            }
+        }
+        guard let address = group.leaderAddress else { return retry() }
+        let now = environment.clock.now
+        let timeout = call.deadline.map { $0 - min($0, now) } ?? .milliseconds(2 * limits.node.pollMilliseconds)
+        let message = call.passOn(route.method.path, request.encoded())
+        let forwarded = leaderChannels.call(
+            RaftServicePath.forward, message.encoded(), at: address, timeout: max(1, timeout)
+        ) { result in
+            switch result {
+            case .success(let bytes):
+                guard let answer = try? ForwardedAnswer(decoding: bytes) else {
+                    return call.fail(.internalError, "the leader's answer cannot be read")
+                }
+                if call.isCancelled { route.abandon?(answer.response) }
+                answer.give(to: call)
+            case .failure(let status) where status.code == .unavailable: retry()
+            case .failure(let status): call.fail(status)
+            }
+        }
+        call.onCancel = { [weak forwarded] in forwarded?.cancel() }
+    }
+
+    /// Takes forwarded calls away from a former leader. One that has died says nothing, and a poll would wait there until its
+    /// connection is found to be dead.
+    package func follow(leader newLeader: NodeID) {
+        guard newLeader != .none, newLeader != leader else { return }
+        leader = newLeader
+        leaderChannels.close()
+    }
+}

@@ -29,12 +29,12 @@ let imports: KeyValuePairs = [
     "3-StateMachine/Engine": "Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model",
     "4-Services/Runtime": "Messages Model FoundationEssentials Synchronization",
     "4-Services/Workflows":
-        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck",
+        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck Glibc",
     "4-Services/Features":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows",
     "4-Services/Legacy": "Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows",
     "4-Services/Node":
-        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster Archive Workflows Features Legacy Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Model Runtime Engine Router Cluster Archive Workflows Features Legacy",
     "5-Libraries/Raftoral":
         "Raft Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Cluster Archive Model Runtime Engine Node Web Audit Reactor ObjectStores CoreMetrics Logging FoundationEssentials Glibc Synchronization",
     "5-Libraries/Testing": "Storage Reactor Cluster Raftoral",
@@ -46,7 +46,7 @@ let imports: KeyValuePairs = [
     "6-Program/ClientCommands":
         "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient ProtoJSON Engine Reactor Transfer Arguments FoundationEssentials Glibc",
     "6-Program/CommandLine":
-        "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Node Reactor ObjectStores Raftoral Transfer ClientCommands Arguments FoundationEssentials Glibc Synchronization",
+        "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Workflows Features Node Reactor ObjectStores Raftoral Transfer ClientCommands Arguments FoundationEssentials Glibc Synchronization",
     "7-Simulation/StorageTesting": "Storage",
     "7-Simulation/Auditor": "Protobuf TemporalMessages OperatorMessages",
     "7-Simulation/Simulator":

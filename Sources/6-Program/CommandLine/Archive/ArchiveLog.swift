@@ -1,3 +1,4 @@
+import RaftoralWorkflows
 import FoundationEssentials
 import Glibc
 import RaftoralArchive

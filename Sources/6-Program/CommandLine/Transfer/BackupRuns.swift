@@ -1,3 +1,4 @@
+import RaftoralFeatures
 import FoundationEssentials
 import RaftoralBase
 import RaftoralClientCommands

@@ -1,6 +1,5 @@
 import RaftoralBase
 import RaftoralCluster
-import RaftoralFeatures
 import RaftoralMessages
 import RaftoralStorage
 import RaftoralWorkflows

@@ -1,3 +1,4 @@
+import RaftoralWorkflows
 import RaftoralBase
 import RaftoralMessages
 import RaftoralRouter
@@ -105,7 +106,7 @@ final class SharedLimitTests: ClusterOfShards {
     func testAReporterContinuesAfterAShortFreeze() throws {
         let group = try spread()[1]
         let (shard, workflows) = (try shard(of: group), try XCTUnwrap(leader(of: group).node).workflows)
-        let reporter = UsageReporter(shard, workflows.dispatcher, workflows.router)
+        let reporter = UsageReporter(shard, workflows.dispatcher, workflows.router, LeaderJob(workflows.group))
         defer { reporter.end() }
         workflows.engine.namespaces.freeze([shard.number])
         reporter.reportSoon()

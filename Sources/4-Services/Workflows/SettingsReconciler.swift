@@ -7,11 +7,12 @@ import RaftoralEngine
 final class SettingsReconciler: GroupService {
     private let group: any Group
     private let machine: EngineMachine
-    private var isInFlight = false
+    private let job: LeaderJob
 
     init(_ group: any Group, _ machine: EngineMachine) {
         self.group = group
         self.machine = machine
+        job = LeaderJob(group)
     }
 
     /// Events have it as the id of the namespace `default`. A restored cluster has a new one.
@@ -22,16 +23,16 @@ final class SettingsReconciler: GroupService {
 
     func reconcile(now: Nanoseconds) {
         let (node, engine, level) = (group.node, machine.engine, group.protocolLevel)
-        guard group.isLeader, node.phase == .running, !isInFlight, level >= Version.engineLevel else { return }
-        if !engine.uses(node.limits.workflow) {
+        guard job.leads, node.phase == .running, level >= Version.engineLevel else { return }
+        if !engine.uses(node.limits.workflow), let attempt = job.begin() {
             node.log(.info, "changing the limits of a group to those of this node", ["group": "\(group.id)"])
             let key = SipKey(low: node.random.next(), high: node.random.next())
             let settings = MachineSettings(node.limits.workflow, requestKey: key)
-            isInFlight = true
-            group.propose(.settings(.init(encoded: settings.encoded()))) { [self] _ in isInFlight = false }
-        } else if level >= Version.rulesLevel, engine.rules.level < level || lacksClusterID, engine.formerRuns == nil {
-            isInFlight = true
-            group.propose(.raiseLevel(level: level, clusterID: node.clusterID)) { [self] _ in isInFlight = false
+            group.propose(.settings(.init(encoded: settings.encoded()))) { _ in attempt.end() }
+        } else if level >= Version.rulesLevel, engine.rules.level < level || lacksClusterID, engine.formerRuns == nil,
+            let attempt = job.begin()
+        {
+            group.propose(.raiseLevel(level: level, clusterID: node.clusterID)) { _ in attempt.end()
             }
         }
     }

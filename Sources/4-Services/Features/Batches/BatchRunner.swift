@@ -9,12 +9,16 @@ import RaftoralWorkflows
 /// Keeps a runner for each running job, as long as this node leads.
 final class BatchRunners: GroupService {
     private unowned let workflows: Workflows
+    private let leader: LeaderJob
     private var runners: [LogIndex: BatchRunner] = [:]
 
-    init(_ workflows: Workflows) { self.workflows = workflows }
+    init(_ workflows: Workflows) {
+        (self.workflows, leader) = (workflows, LeaderJob(workflows.group))
+        leader.onTermEnd = { [unowned self] in stop() }
+    }
 
     func tick() {
-        let running = workflows.group.isLeader ? workflows.engine[Batches.self]?.running ?? [] : []
+        guard leader.leads, let running = workflows.engine[Batches.self]?.running else { return }
         let jobs = running.filter { !workflows.engine.mayHaveMoved($0.namespace) && $0.part?.hasEnded != true }
         for (number, runner) in runners where !jobs.contains(where: { $0.number == number }) {
             runner.restart()

@@ -16,42 +16,42 @@ final class ProblemWatch: GroupService {
     private static let skippedCheckCountMax: UInt64 = 5
 
     private unowned let workflows: Workflows
-    private var checkAt: Nanoseconds = 0
-    private var check: Cancellation?
+    private let job: LeaderJob
     /// By their keys.
     private var logged: [UTF8Key: WorkflowProblem] = [:]
     private var metrics = WaitMetrics()
     private var failingCallbackCount: UInt64 = 0
 
-    init(_ workflows: Workflows) { self.workflows = workflows }
+    init(_ workflows: Workflows) {
+        (self.workflows, job) = (workflows, LeaderJob(workflows.group))
+        job.onTermEnd = { [weak self] in
+            self.map { ($0.logged, $0.metrics, $0.failingCallbackCount) = ([:], WaitMetrics(), 0) }
+        }
+    }
 
     func reconcile(now: Nanoseconds) {
-        guard now >= checkAt, check == nil else { return }
         let node = workflows.node
         let interval = Nanoseconds.milliseconds(node.limits.node.problemCheckMilliseconds)
-        let isOverdue = now - checkAt >= Self.skippedCheckCountMax * interval
-        guard isOverdue || workflows.engine.cache.changedCount <= Self.storedRunCountMax else { return }
-        checkAt = now + interval
-        guard workflows.group.isLeader else {
-            (logged, metrics, failingCallbackCount) = ([:], WaitMetrics(), 0)
+        guard job.leads else { return job.pause(for: interval) }
+        let isOverdue = now - min(now, job.dueTime()) >= Self.skippedCheckCountMax * interval
+        guard isOverdue || workflows.engine.cache.changedCount <= Self.storedRunCountMax, let check = job.begin() else {
             return
         }
         let names = Dictionary(uniqueKeysWithValues: workflows.engine.namespaces.all.map { ($0.number, $0.name) })
-        let (cancellation, group) = (Cancellation(), workflows.group)
-        check = cancellation
+        let group = workflows.group
         let schedules = workflows.scheduleTroubles
         let ofNamespaces =
             workflows.engine.namespaces.limited.compactMap(Finding.init(quotaOf:))
             + workflows.engine.namespaces.importing.compactMap(Finding.init(importOf:))
         Pollers.ask(workflows) { [weak self, index = workflows.engine.changedIndex, id = group.id] pollers in
-            group.readStore(after: index, until: cancellation) { database throws(StorageError) in
+            group.readStore(after: index, until: check.cancellation) { database throws(StorageError) in
                 let survey = try WaitSurvey(of: names.keys.ordered(), pollers, group: id, database)
                 let (overview, findings) = try survey.report(names, schedules: schedules, ofNamespaces: ofNamespaces)
                 return (overview, WaitMetrics(survey, overview.types, names, findings))
             } completion: { (result: Result<(GetOverviewResponse, WaitMetrics), StorageError>) in
-                guard let self else { return }
-                self.check = nil
-                guard node.phase == .running, case .success(let (overview, metrics)) = result else { return }
+                check.end(pause: interval - min(interval, node.clock.now - now))
+                guard let self, check.isCurrent, node.phase == .running, case .success(let (overview, metrics)) = result
+                else { return }
                 (self.metrics, self.failingCallbackCount) = (metrics, overview.failingCallbackCount)
                 self.log(overview, node)
             }
@@ -89,7 +89,7 @@ final class ProblemWatch: GroupService {
         }
     }
 
-    func stop() { check?.set() }
+    func stop() { job.cancel() }
 
     func collect(into exposition: inout Exposition) {
         (workflows.group.isLeader ? metrics : WaitMetrics()).collect(into: &exposition)

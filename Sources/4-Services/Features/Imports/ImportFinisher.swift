@@ -37,57 +37,50 @@ final class ImportFinisher: GroupService {
 
     private unowned let workflows: Workflows
     private let group: any Group
-    private var busy: Set<Namespace.Number> = []
-    /// The shards that are asking their homes for the phase.
-    private var asking: Set<Namespace.Number> = []
-    private var askAt: Nanoseconds = 0
+    private let job: LeaderJob
 
-    init(_ workflows: Workflows) { (self.workflows, group) = (workflows, workflows.group) }
+    init(_ workflows: Workflows) {
+        (self.workflows, group, job) = (workflows, workflows.group, LeaderJob(workflows.group))
+    }
 
-    func reconcile(now: Nanoseconds) {
-        guard group.isLeader else { return }
-        let asksHomes = now >= askAt
-        if asksHomes { askAt = now + .seconds(1) }
+    func reconcile(now _: Nanoseconds) {
         for namespace in workflows.engine.namespaces.importing {
-            guard let journal = namespace.record.journal, !busy.contains(namespace.number) else { continue }
-            if journal.phase == .releasing || journal.phase == .discarding {
-                busy.insert(namespace.number)
-                finish(journal, in: namespace, after: 0, storedIndex: workflows.engine.changedIndex)
-            } else if !namespace.isHome, asksHomes, asking.insert(namespace.number).inserted {
-                ShardJournals(workflows: workflows, namespace: namespace.name).catchUp { [self] in
-                    asking.remove(namespace.number)
+            guard let journal = namespace.record.journal else { continue }
+            if journal.isFinishing, let attempt = job.begin(namespace.number, tenant: namespace.number) {
+                finish(journal, in: namespace, after: 0, storedIndex: workflows.engine.changedIndex, attempt)
+            } else if !namespace.isHome, let attempt = job.begin(namespace.number) {
+                ShardJournals(workflows: workflows, namespace: namespace.name).catchUp {
+                    attempt.end(pause: .seconds(1))
                 }
             }
         }
     }
 
-    private func endPhase(of journal: ImportJournal, in namespace: Namespace) {
+    private func endPhase(of journal: ImportJournal, in namespace: Namespace, _ attempt: LeaderJob.Attempt) {
         let end = ExecutionCommand.updateImport(
             epoch: journal.epoch, phase: journal.phase == .releasing ? .released : .undone)
-        guard group.node.phase != .stopped else { return }
-        ShardJournals(workflows: workflows, namespace: namespace.name).askToEnd(journal) { [self] mayEnd in
-            if mayEnd { return group.propose(end, in: namespace.name) { [self] _ in busy.remove(namespace.number) } }
-            busy.remove(namespace.number)
+        ShardJournals(workflows: workflows, namespace: namespace.name).askToEnd(journal) { [group] mayEnd in
+            if mayEnd { group.propose(end, in: namespace.name) { _ in attempt.end() } } else { attempt.end() }
         }
     }
 
     /// Goes through the held runs once. Only a pass that finds none ends the phase.
-    private func finish(_ journal: ImportJournal, in namespace: Namespace, after last: LogIndex, storedIndex: LogIndex)
-    {
+    private func finish(
+        _ journal: ImportJournal, in namespace: Namespace, after last: LogIndex, storedIndex: LogIndex,
+        _ attempt: LeaderJob.Attempt
+    ) {
         let (number, id, releases) = (namespace.number, journal.id, journal.phase == .releasing)
         // A run in the stage `failed` may be the only copy.
         let stages: [RunStage] = releases ? [.fenced] : [.saved, .fenced, .copied, .undone]
-        group.readStore(after: storedIndex, until: Cancellation(tenant: number)) { database throws(StorageError) in
+        group.readStore(after: storedIndex, until: attempt.cancellation) { database throws(StorageError) in
             try TransferRows.held(
                 in: number, stages: stages, holder: id, after: last, count: Self.finishedRunCountMax, database)
         } completion: { [self] result in
-            guard let rows = try? result.get(), group.isLeader, namespace.isOwned, !rows.isEmpty || last == 0 else {
-                busy.remove(number)
-                return
+            guard let rows = try? result.get(), attempt.isCurrent, namespace.isOwned, !rows.isEmpty || last == 0 else {
+                return attempt.end()
             }
-            guard let next = rows.last?.run else { return endPhase(of: journal, in: namespace) }
-            var leftCount = rows.count
-            for row in rows {
+            guard let next = rows.last?.run else { return endPhase(of: journal, in: namespace, attempt) }
+            rows.forAll { row, end in
                 let command: ExecutionCommand =
                     releases
                     ? .releaseRun(execution: row.execution, importID: id)
@@ -101,9 +94,10 @@ final class ImportFinisher: GroupService {
                                 "reason": "\(rejection)",
                             ])
                     }
-                    leftCount -= 1
-                    if leftCount == 0 { finish(journal, in: namespace, after: next, storedIndex: storedIndex) }
+                    end(true)
                 }
+            } completion: { [self] _ in
+                finish(journal, in: namespace, after: next, storedIndex: storedIndex, attempt)
             }
         }
     }
@@ -116,3 +110,5 @@ final class ImportFinisher: GroupService {
             Int((deadlines.min() ?? 0) / 1_000))
     }
 }
+
+extension ImportJournal { var isFinishing: Bool { phase == .releasing || phase == .discarding } }

@@ -20,31 +20,33 @@ final class UsageWatch: GroupService {
     private static let fullStoreIntervalMilliseconds: UInt64 = 1_000
 
     private unowned let workflows: Workflows
-    private var reportCount = 0
-    /// It is nil while the store is being updated.
-    private var storeAt: Nanoseconds? = 0
+    private let reports: LeaderJob
+    private let storeUpdates: LeaderJob
 
-    init(_ workflows: Workflows) { self.workflows = workflows }
+    init(_ workflows: Workflows) {
+        (self.workflows, reports, storeUpdates) = (workflows, LeaderJob(workflows.group), LeaderJob(workflows.group))
+    }
 
     func tick() {
-        guard reportCount == 0, workflows.group.isLeader else { return }
-        for namespace in workflows.engine.namespaces.limited.filter(\.needsReport).prefix(Self.usageReportCountMax) {
-            reportCount += 1
+        guard reports.leads else { return }
+        for namespace in workflows.engine.namespaces.limited where namespace.needsReport {
+            guard reports.attemptCount < Self.usageReportCountMax, let attempt = reports.begin(namespace.number) else {
+                continue
+            }
             let report = ExecutionCommand.LimitNamespace(storedByteCount: namespace.ownByteCount)
-            workflows.group.propose(.limitNamespace(report), in: namespace.name) { [self] _ in reportCount -= 1 }
+            workflows.group.propose(.limitNamespace(report), in: namespace.name) { _ in attempt.end() }
         }
     }
 
-    func reconcile(now: Nanoseconds) {
-        let (group, engine) = (workflows.group, workflows.engine)
-        guard let due = storeAt, now >= due, group.isLeader, engine.cache.changedCount > 0,
-            engine.namespaces.limited.contains(where: \.isOutOfBytes)
+    func reconcile(now _: Nanoseconds) {
+        let engine = workflows.engine
+        guard engine.cache.changedCount > 0, engine.namespaces.limited.contains(where: \.isOutOfBytes),
+            let attempt = storeUpdates.begin()
         else { return }
-        storeAt = nil
-        group.readStore(after: engine.changedIndex, until: nil) { _ throws(StorageError) in
+        workflows.group.readStore(after: engine.changedIndex, until: nil) { _ throws(StorageError) in
             true
-        } completion: { [self] _ in
-            storeAt = now + .milliseconds(Self.fullStoreIntervalMilliseconds)
+        } completion: { _ in
+            attempt.end(pause: .milliseconds(Self.fullStoreIntervalMilliseconds))
         }
     }
 

@@ -13,21 +13,25 @@ final class RunCounter: GroupService {
 
     private unowned let workflows: Workflows
     private let group: any Group
-    private var isBusy = false
+    private let job: LeaderJob
 
-    init(_ workflows: Workflows) { (self.workflows, group) = (workflows, workflows.group) }
-
-    func tick() {
-        guard !isBusy, group.isLeader, workflows.engine.namespaces.mayBeCounting else { return }
-        for namespace in workflows.engine.namespaces.all {
-            guard let limit = namespace.record.queues.first(where: { $0.countingIndex > 0 }) else { continue }
-            isBusy = true
-            return count(limit, in: namespace, after: 0)
-        }
-        workflows.engine.namespaces.mayBeCounting = false
+    init(_ workflows: Workflows) {
+        (self.workflows, group, job) = (workflows, workflows.group, LeaderJob(workflows.group))
     }
 
-    private func count(_ limit: QueueSettings, in namespace: Namespace, after last: LogIndex) {
+    func tick() {
+        guard workflows.engine.namespaces.mayBeCounting, let attempt = job.begin() else { return }
+        for namespace in workflows.engine.namespaces.all {
+            guard let limit = namespace.record.queues.first(where: { $0.countingIndex > 0 }) else { continue }
+            return count(limit, in: namespace, after: 0, attempt)
+        }
+        workflows.engine.namespaces.mayBeCounting = false
+        attempt.end()
+    }
+
+    private func count(
+        _ limit: QueueSettings, in namespace: Namespace, after last: LogIndex, _ attempt: LeaderJob.Attempt
+    ) {
         let number = namespace.number
         // Later runs count by themselves. So does one that continues a run which is not counted yet.
         group.readStore(after: limit.countingIndex, until: nil) { database throws(StorageError) in
@@ -42,23 +46,15 @@ final class RunCounter: GroupService {
                 ]
             ) { LogIndex($0.number(0)) }
         } completion: { [self] result in
-            guard let runs = try? result.get(), group.isLeader, namespace.isOwned else {
-                isBusy = false
-                return
-            }
+            guard let runs = try? result.get(), attempt.isCurrent, namespace.isOwned else { return attempt.end() }
             guard let next = runs.last else {
                 let end = ExecutionCommand.EndCount(type: limit.name, countingIndex: limit.countingIndex)
-                return group.propose(.endCount(end), in: namespace.name) { [self] _ in isBusy = false }
+                return group.propose(.endCount(end), in: namespace.name) { _ in attempt.end() }
             }
-            var (leftCount, hasFailed) = (runs.count, false)
-            for run in runs {
-                group.propose(.admit(run: run, onlyCounts: true)) { [self] result in
-                    if case .failure = result { hasFailed = true }
-                    if case .success(.refused(.moved)) = result { hasFailed = true }
-                    leftCount -= 1
-                    guard leftCount == 0 else { return }
-                    if hasFailed { isBusy = false } else { count(limit, in: namespace, after: next) }
-                }
+            runs.forAll { run, end in
+                group.propose(.admit(run: run, onlyCounts: true)) { end((try? $0.get() != .refused(.moved)) == true) }
+            } completion: { [self] failedCount in
+                if failedCount > 0 { attempt.end() } else { count(limit, in: namespace, after: next, attempt) }
             }
         }
     }

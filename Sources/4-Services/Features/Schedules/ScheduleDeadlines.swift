@@ -11,18 +11,19 @@ final class ScheduleDeadlines: TimedJob {
     private static let batchByteCount = 4 << 20
 
     private weak var weakWorkflows: WeakTarget<Workflows>?
-    private(set) var inFlightCount = 0
+    private let job: LeaderJob
 
-    init(_ workflows: Workflows) { weakWorkflows = workflows.weakTarget }
+    init(_ workflows: Workflows) { (weakWorkflows, job) = (workflows.weakTarget, LeaderJob(workflows.group)) }
 
     private var workflows: Workflows? { weakWorkflows?.object }
     private var schedules: Schedules? { workflows?.engine.scheduler as? Schedules }
 
+    var inFlightCount: Int { job.attemptCount }
     var nextDueMilliseconds: Int64? { workflows.flatMap { schedules?.deadlines.nextMilliseconds(in: $0.engine) } }
 
     func tick() {
-        guard inFlightCount == 0, let workflows, workflows.group.isLeader, let schedules, !schedules.deadlines.isEmpty,
-            workflows.group.takesCommands, workflows.obstacleToUniqueKeys == nil
+        guard let workflows, let schedules, !schedules.deadlines.isEmpty,
+            workflows.group.takesCommands, workflows.obstacleToUniqueKeys == nil, let attempt = job.begin()
         else { return }
         let now = workflows.group.milliseconds
         var (due, byteCount): ([Schedule], Int) = ([], 0)
@@ -31,13 +32,10 @@ final class ScheduleDeadlines: TimedJob {
             due.append(schedule)
             byteCount += schedule.byteCount
         }
-        inFlightCount = due.count
-        for schedule in due {
-            workflows.advance(schedule, at: now) { [self] isDone in
-                inFlightCount -= 1
-                // The rest need not wait for the next tick.
-                if isDone { tick() }
-            }
+        due.forAll({ workflows.advance($0, at: now, completion: $1) }) { [self, count = due.count] failedCount in
+            attempt.end()
+            // The rest need not wait for the next tick.
+            if failedCount < count { tick() }
         }
     }
 

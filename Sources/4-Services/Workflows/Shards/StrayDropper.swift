@@ -27,54 +27,55 @@ final class StrayDropper: EffectJob {
     private var searches: [Namespace.Number: StraySearch] = [:]
     /// False saves the leader from looking at all namespaces.
     private var mayHaveStrays = true
-    private var isBusy = false
+    private let job: LeaderJob
 
-    init(_ group: any Group, _ machine: EngineMachine) { (self.group, self.machine) = (group, machine) }
+    init(_ group: any Group, _ machine: EngineMachine) {
+        (self.group, self.machine, job) = (group, machine, LeaderJob(group))
+    }
 
     func handle(_ effects: [ExecutionEffect]) { if case .ownershipChanged? = effects.last { mayHaveStrays = true } }
     func didInstallSnapshot() { mayHaveStrays = true }
 
     func tick() {
-        guard mayHaveStrays, !isBusy, group.isLeader, group.node.phase == .running else { return }
+        guard mayHaveStrays, group.node.phase == .running, let attempt = job.begin() else { return }
         let open = machine.engine.namespaces.all.filter(\.hasStrays).map { namespace in
             searches[namespace.number].flatMap { $0.range == namespace.range ? $0 : nil } ?? StraySearch(namespace)
         }
         guard let search = open.first(where: \.isAmongRunning) ?? open.first else {
             (mayHaveStrays, searches) = (false, [:])
-            return
+            return attempt.end()
         }
-        isBusy = true
         let isDiskFull = group.diskProblem != nil
         group.readStore(after: machine.engine.changedIndex, until: nil) { database throws(StorageError) in
             var next = search
             return (try next.advance(in: database, isDiskFull: isDiskFull), next)
         } completion: { [self] (result: Result<(ExecutionCommand.DropStrays, StraySearch), StorageError>) in
             switch result {
-            case .success(let (drop, next)): propose(drop, before: next)
+            case .success(let (drop, next)): propose(drop, before: next, attempt)
             case .failure(let error):
-                isBusy = false
+                attempt.end()
                 group.node.stop(ifFatal: error)
             }
         }
     }
 
-    private func propose(_ drop: ExecutionCommand.DropStrays, before next: StraySearch) {
-        guard drop.isLast || drop.runCount > 0 else { return resume(at: next) }
+    private func propose(_ drop: ExecutionCommand.DropStrays, before next: StraySearch, _ attempt: LeaderJob.Attempt) {
+        guard drop.isLast || drop.runCount > 0 else { return resume(at: next, attempt) }
         group.propose(.dropStrays(drop), in: next.name) { [self] result in
             guard case .success(.done) = result else {
                 reached("the proposal to drop strays fails")
-                isBusy = false
-                return
+                return attempt.end()
             }
             if drop.isLast {
                 group.node.log(.notice, "deleted the runs of the other half", ["namespace": "\(next.name)"])
             }
-            resume(at: next)
+            resume(at: next, attempt)
         }
     }
 
-    private func resume(at next: StraySearch) {
-        (searches[next.number], isBusy) = (next, false)
+    private func resume(at next: StraySearch, _ attempt: LeaderJob.Attempt) {
+        searches[next.number] = next
+        attempt.end()
         tick()
     }
 }

@@ -21,9 +21,11 @@ package final class ZoneLoader: GroupService {
     private let group: any Group
     private let machine: EngineMachine
     private var waitingCount = 0
-    private var checked: (term: Term, at: Nanoseconds)?
+    private let job: LeaderJob
 
-    init(_ group: any Group, _ machine: EngineMachine) { (self.group, self.machine) = (group, machine) }
+    init(_ group: any Group, _ machine: EngineMachine) {
+        (self.group, self.machine, job) = (group, machine, LeaderJob(group))
+    }
 
     /// Runs `body` once the group knows the zone. If this node has no such zone, either, `body` gets that as a problem.
     package func load(_ name: String, for call: any ServiceCall, _ body: @escaping (_ problem: String?) -> Void) {
@@ -55,14 +57,13 @@ package final class ZoneLoader: GroupService {
     }
 
     package func reconcile(now: Nanoseconds) {
-        guard group.isLeader, !machine.engine.zones.isEmpty else { return }
-        if let checked, checked.term == group.term, now < checked.at + Self.checkInterval { return }
-        checked = (group.term, now)
+        guard !machine.engine.zones.isEmpty, let attempt = job.begin() else { return }
         let known = machine.engine.zones.values.ordered { $0.name < $1.name }
         group.node.environment.work.perform { [files] in
             let release = Self.release(files)
             return known.filter { $0.release < release }.compactMap { Self.read($0.name, release: release, files) }
         } completion: { [group] later in
+            attempt.end(pause: Self.checkInterval)
             for rules in later { group.propose(.timeZone(rules: rules)) { _ in } }
         }
     }

@@ -18,18 +18,17 @@ final class AnswerSweeper: GroupService {
 
     private unowned let workflows: Workflows
     private weak var router: Router?
-    private var nextRound: Nanoseconds = 0
+    private let job: LeaderJob
 
-    init(_ workflows: Workflows, _ router: Router) { (self.workflows, self.router) = (workflows, router) }
+    init(_ workflows: Workflows, _ router: Router) {
+        (self.workflows, self.router, job) = (workflows, router, LeaderJob(workflows.group))
+    }
 
     func reconcile(now: Nanoseconds) {
         let answers = workflows.engine.answers.all
-        guard workflows.group.isLeader, !answers.isEmpty, let router else {
-            nextRound = now + Self.interval
-            return
-        }
-        guard now >= nextRound else { return }
-        nextRound = now + Self.interval
+        guard job.leads, !answers.isEmpty, let router else { return job.pause(for: Self.interval) }
+        guard let round = job.begin() else { return }
+        round.end(pause: Self.interval)
         var rest = answers.keys.ordered()[...]
         while let first = rest.first {
             let namespace = workflows.engine.namespaces[number: first.namespace]

@@ -42,15 +42,18 @@ final class MessageCarrier: EffectJob {
     private weak var router: Router?
     /// The lines of a namespace cover all hashes, because the map may be older than this group's range.
     private var lines: [Namespace.Number: [MessageLine]] = [:]
-    private var sources: [any MessageSource] = []
-    /// The term in which this node has opened its lines.
-    private var term: RaftoralBase.Term?
+    /// Nil until the leader has opened its lines.
+    private var sources: [any MessageSource]?
+    private let job: LeaderJob
     private let counts = Counts()
 
-    init(_ workflows: Workflows, _ router: Router) { (self.workflows, self.router) = (workflows, router) }
+    init(_ workflows: Workflows, _ router: Router) {
+        (self.workflows, self.router, job) = (workflows, router, LeaderJob(workflows.group))
+        job.onTermEnd = { [unowned self] in stop() }
+    }
 
     func handle(_ effects: [ExecutionEffect]) {
-        guard term != nil, router?.isAmongGroups == true else { return }
+        guard sources != nil else { return }
         var senders: Set<LogIndex> = []
         for effect in effects {
             if case .hasRemoteMessages(let index) = effect { senders.insert(index) }
@@ -69,14 +72,12 @@ final class MessageCarrier: EffectJob {
     }
 
     func tick() {
-        let group = workflows.group
-        guard group.isLeader, group.node.phase != .stopped, router?.isAmongGroups == true else { return stop() }
-        if term != group.term {
-            stop()
-            (term, sources) = (group.term, workflows.messageSources)
+        guard router?.isAmongGroups == true, job.leads else { return }
+        if sources == nil {
+            sources = workflows.messageSources
             for namespace in workflows.engine.namespaces.all where namespace.isSpread { _ = lines(of: namespace) }
         }
-        for number in sources.flatMap({ $0.sendingNamespaces }) {
+        for number in sources?.flatMap({ $0.sendingNamespaces }) ?? [] {
             for line in workflows.engine.namespaces[number: number].map(lines(of:)) ?? [] { line.offerFeatures() }
         }
         for number in lines.keys.ordered() { for line in lines[number] ?? [] { line.advance() } }
@@ -106,9 +107,8 @@ final class MessageCarrier: EffectJob {
     func didInstallSnapshot() { stop() }
 
     func stop() {
-        guard term != nil else { return }
         for number in lines.keys.ordered() { for line in lines[number] ?? [] { line.close() } }
-        (lines, sources, term) = ([:], [], nil)
+        (lines, sources) = ([:], nil)
     }
 
     func collect(into exposition: inout Exposition) {

@@ -13,10 +13,12 @@ final class LimitSharing: EffectJob {
     private weak var router: Router?
     private var reporters: [Namespace.Number: UsageReporter] = [:]
     private var ledgers: [Namespace.Number: UsageLedger] = [:]
-    private var term: RaftoralBase.Term = 0
+    private let job: LeaderJob
 
     init(_ workflows: Workflows, _ router: Router) {
         (dispatcher, group, self.router) = (workflows.dispatcher, workflows.group, router)
+        job = LeaderJob(group)
+        job.onTermEnd = { [weak self] in self?.stop() }
         router.serve { [self] (call, request: ReportUsageRequest) in
             // The read proves that no later leader has had a report that came before this one.
             workflows.read(for: call) { _ in self.answer(call, request) }
@@ -28,15 +30,16 @@ final class LimitSharing: EffectJob {
     }
 
     func reconcile(now _: Nanoseconds) {
+        guard job.leads else { return }
         let namespaces = dispatcher.engine.namespaces
         func sharesLimits(_ number: Namespace.Number) -> Bool { namespaces[number: number]?.sharesLimits == true }
-        ledgers = ledgers.filter { group.isLeader && sharesLimits($0.key) }
+        ledgers = ledgers.filter { sharesLimits($0.key) }
         for (number, reporter) in reporters where !reporter.isCurrent || !sharesLimits(number) {
             reporters.removeValue(forKey: number)?.end()
         }
-        guard group.isLeader, group.servesOwnGroup, group.membership.hasSeveralGroups else { return }
+        guard group.servesOwnGroup, group.membership.hasSeveralGroups else { return }
         for namespace in namespaces.all where namespace.sharesLimits && reporters[namespace.number] == nil {
-            reporters[namespace.number] = UsageReporter(namespace, dispatcher, router)
+            reporters[namespace.number] = UsageReporter(namespace, dispatcher, router, job)
         }
     }
 
@@ -61,7 +64,7 @@ final class LimitSharing: EffectJob {
 
     private func answer(_ call: any ServiceCall, _ request: ReportUsageRequest) {
         let number = request.namespaceNumber
-        guard group.isLeader, let namespace = dispatcher.engine.namespaces[number: number], namespace.isHome else {
+        guard job.leads, let namespace = dispatcher.engine.namespaces[number: number], namespace.isHome else {
             return call.failAsMoved()
         }
         guard let usage = try? ShardUsage(decoding: request.usage) else {
@@ -70,7 +73,6 @@ final class LimitSharing: EffectJob {
         guard namespace.sharesLimits else {
             return call.fail(.failedPrecondition, "the namespace '\(namespace.name)' has no limits to share")
         }
-        if term != group.term { (term, ledgers) = (group.term, [:]) }
         let ledger = ledgers[number] ?? UsageLedger(id: group.node.makeSecretWord())
         ledgers[number] = ledger
         let limits = namespace.sharedLimits

@@ -26,7 +26,8 @@ final class UsageReporter {
     private let dispatcher: TaskDispatcher
     private let group: any Group
     private weak var router: Router?
-    private let term: RaftoralBase.Term
+    /// At the end of its term it ends this reporter.
+    private let job: LeaderJob
     private let range: HashRange
     private let notes = UsageNotes()
     /// The ledger, the series and the number of the next report. The ledger 0 only asks for the id of the present one.
@@ -37,13 +38,13 @@ final class UsageReporter {
     private var reportAt: Nanoseconds = 0
     private var releaseCount: UInt64 = 0
 
-    init(_ namespace: Namespace, _ dispatcher: TaskDispatcher, _ router: Router?) {
+    init(_ namespace: Namespace, _ dispatcher: TaskDispatcher, _ router: Router?, _ job: LeaderJob) {
         (self.namespace, self.dispatcher, self.router, group) = (namespace, dispatcher, router, dispatcher.group)
-        (term, range, namespace.usageNotes) = (group.term, namespace.range, notes)
+        (self.job, range, namespace.usageNotes) = (job, namespace.range, notes)
     }
 
     var isCurrent: Bool {
-        group.isLeader && group.term == term && namespace.usageNotes === notes && namespace.range == range
+        job.leads && namespace.usageNotes === notes && namespace.range == range
             && dispatcher.engine.namespaces[number: namespace.number] === namespace
     }
 

@@ -38,7 +38,6 @@ package final class Batches: Feature, JobKeeper {
     package static func start(in workflows: Workflows, _ router: Router) {
         BatchCalls(workflows: workflows).register(on: router)
         workflows.add(BatchRunners(workflows))
-        workflows.add(PartReconciler(workflows))
     }
 
     package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {

@@ -45,14 +45,10 @@ final class ImportFinisher: GroupService {
 
     func reconcile(now _: Nanoseconds) {
         for namespace in workflows.engine.namespaces.importing {
-            guard let journal = namespace.record.journal else { continue }
-            if journal.isFinishing, let attempt = job.begin(namespace.number, tenant: namespace.number) {
-                finish(journal, in: namespace, after: 0, storedIndex: workflows.engine.changedIndex, attempt)
-            } else if !namespace.isHome, let attempt = job.begin(namespace.number) {
-                ShardJournals(workflows: workflows, namespace: namespace.name).catchUp {
-                    attempt.end(pause: .seconds(1))
-                }
-            }
+            guard let journal = namespace.record.journal, journal.isFinishing,
+                let attempt = job.begin(namespace.number, tenant: namespace.number)
+            else { continue }
+            finish(journal, in: namespace, after: 0, storedIndex: workflows.engine.changedIndex, attempt)
         }
     }
 

@@ -46,12 +46,6 @@ package struct NamespaceCalls: FeatureCalls {
         router.serve(QuotaCalls(workflows: workflows).setLimits)
         router.serve(QuotaCalls(workflows: workflows).getUsage)
         workflows.add(UsageWatch(workflows))
-        let copier = SettingsCopier(workflows)
-        router.serve(copier.sync)
-        router.serve(copier.fetch)
-        workflows.add(SettingsKeeper(workflows))
-        router.serve(RegistryCopy(workflows: workflows).serve)
-        if workflows.group.id == .firstWorkflows { workflows.add(RegistryKeeper(workflows, router)) }
     }
 
     // MARK: - Reading

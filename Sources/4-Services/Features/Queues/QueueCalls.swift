@@ -20,7 +20,6 @@ package struct QueueCalls: FeatureCalls {
         router.serve(calls.listTaskQueuePartitions)
         router.serve(calls.setLimit)
         router.serve(calls.listLimits)
-        workflows.add(LimitSharing(workflows, router))
         workflows.add(RunCounter(workflows))
     }
 

@@ -29,6 +29,12 @@ package struct Shards: FeatureCalls {
 
     package static func start(in workflows: Workflows, _ router: Router) {
         Shards(workflows: workflows, router: router).declareRoutes()
+        let copier = SettingsCopier(workflows)
+        router.serve(copier.sync)
+        router.serve(copier.fetch)
+        router.serve(RegistryCopy(workflows: workflows).serve)
+        workflows.add(ShardReconciler(workflows))
+        workflows.add(LimitSharing(workflows, router))
     }
 
     @inline(never) @_semantics("optimize.sil.specialize.generic.never")

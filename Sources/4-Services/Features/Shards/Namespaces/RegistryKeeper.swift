@@ -20,12 +20,9 @@ import RaftoralWorkflows
 /// - a claim without a stub, after a recovery: asks the group, and restores the stub.
 /// - a copy of the endpoints with another digest: sends the differences. They apply only to the copy for which they
 ///   were made.
-final class RegistryKeeper: GroupService {
+struct RegistryKeeper {
     /// Namespaces of one group that the leader of group 1 deletes or checks at the same time.
     private static let checkedNamespaceCountMax = 8
-    private static let scanIntervalMilliseconds: UInt64 = 1_000
-    /// Only a recovery or a delayed entry makes an equal copy of the endpoints differ.
-    private static let comparisonIntervalMilliseconds: UInt64 = 5_000
 
     private enum Work: Hashable {
         case endpoints
@@ -33,75 +30,47 @@ final class RegistryKeeper: GroupService {
         case namespace(id: String)
     }
 
-    /// What the leader knows of one group.
-    private final class Peer {
-        var running: Set<Work> = []
-        /// This work has not brought agreement, and waits for the next regular scan.
-        var resting: Set<Work> = []
-        var equalCopy: (digest: UInt64, until: Nanoseconds)?
-    }
+    private let registry: Registry
 
-    private weak var workflows: Workflows?
-    private weak var router: Router?
-    private let group: any Group
-    private var peers: [GroupID: Peer] = [.firstWorkflows: Peer()]
-    private var scanAt: Nanoseconds = 0
-    private var revision = 0
+    init(_ workflows: Workflows) { registry = Registry(workflows: workflows, router: workflows.router) }
 
-    init(_ workflows: Workflows, _ router: Router) {
-        (self.workflows, self.router, group) = (workflows, router, workflows.group)
-    }
+    private var group: any Group { registry.workflows.group }
+    private var namespaces: Namespaces { registry.workflows.engine.namespaces }
 
-    func tick() {
-        guard group.isLeader, group.membership.hasSeveralGroups, let engine = workflows?.engine else { return }
-        let now = group.node.clock.now
-        guard now >= scanAt || revision != engine.namespaces.stubs.revision else { return }
-        if now >= scanAt {
-            scanAt = now + .milliseconds(Self.scanIntervalMilliseconds)
-            for peer in peers.values { peer.resting = [] }
+    func compare(by reconciler: ShardReconciler) {
+        let serving = registry.otherGroups.filter { group.membership.record(of: $0)?.phase == .serving }
+        /// - Parameter body: reports whether the work is done.
+        func run(_ work: Work, in id: GroupID, _ body: (@escaping (Bool) -> Void) -> Void) {
+            guard id == .firstWorkflows || serving.contains(id) else { return }
+            let countMax = work == .creation ? .max : Self.checkedNamespaceCountMax
+            reconciler.compare(work, in: .registry(id), countMax: countMax) { end in
+                body { end($0 ? .advanced : .open) }
+            }
         }
-        scan()
-    }
-
-    private func scan() {
-        guard group.isLeader, group.servesOwnGroup, group.node.phase != .stopped, let workflows else { return }
-        let (registry, namespaces) = (Registry(workflows: workflows, router: router), workflows.engine.namespaces)
-        revision = namespaces.stubs.revision
         let (stubs, claimed, places) = (
             namespaces.stubs.all, group.membership.claimedStubs, NamespacePlaces(group.membership)
         )
-        for id in registry.otherGroups where group.membership.record(of: id)?.phase == .serving {
-            let peer = peers[id] ?? Peer()
-            peers[id] = peer
-            compareEndpoints(of: id, peer, registry)
+        for id in serving {
+            reconciler.compare(Work.endpoints, revision: registry.workflows.engine.endpoints.digest, in: .registry(id))
+            { end in
+                registry.copyEndpoints(to: id) { end($0 ? .equal : .open) }
+            }
             // A group refuses the numbers that it has passed, so it gets them in order.
             guard let stub = stubs.first(where: { $0.creatingGroups.contains(id) }) else { continue }
-            run(.creation, in: id) { create(stub, in: id, registry, $0) }
+            run(.creation, in: id) { create(stub, in: id, $0) }
         }
         let claimedIDs = Set(claimed.map(\.id))
         for stub in stubs where stub.number != 0 && stub.stubTask != .creation {
             guard stub.stubTask == .deletion || !claimedIDs.contains(stub.id) else { continue }
-            run(.namespace(id: stub.id), in: places.home(of: stub)) { removeIfGone(stub, registry, $0) }
+            run(.namespace(id: stub.id), in: places.home(of: stub)) { removeIfGone(stub, $0) }
         }
         for claim in claimed where claim.number != 0 && !knows(claim) {
-            run(.namespace(id: claim.id), in: claim.groupID) { restore(claim, registry, $0) }
+            run(.namespace(id: claim.id), in: claim.groupID) { restore(claim, $0) }
         }
     }
 
     private func knows(_ claim: NamespaceRecord) -> Bool {
-        guard let namespaces = workflows?.engine.namespaces else { return true }
-        return (namespaces.stubs[number: claim.number] ?? namespaces[held: claim.number]?.record)?.id == claim.id
-    }
-
-    /// - Parameter body: reports whether the work is done.
-    private func run(_ work: Work, in id: GroupID, _ body: (@escaping (Bool) -> Void) -> Void) {
-        guard let peer = peers[id], !peer.resting.contains(work) else { return }
-        if case .namespace = work, peer.running.count >= Self.checkedNamespaceCountMax { return }
-        guard peer.running.insert(work).inserted else { return }
-        body { isDone in
-            peer.running.remove(work)
-            if !isDone { peer.resting.insert(work) }
-        }
+        (namespaces.stubs[number: claim.number] ?? namespaces[held: claim.number]?.record)?.id == claim.id
     }
 
     private func propose(_ step: ExecutionCommand.ChangeRegistry.Step, _ completion: @escaping (Bool) -> Void) {
@@ -110,25 +79,13 @@ final class RegistryKeeper: GroupService {
 
     // MARK: - The kinds of work
 
-    private func compareEndpoints(of id: GroupID, _ peer: Peer, _ registry: Registry) {
-        let (digest, clock) = (registry.workflows.engine.endpoints.digest, group.node.clock)
-        if let equal = peer.equalCopy, equal.digest == digest, clock.now < equal.until { return }
-        run(.endpoints, in: id) { completion in
-            registry.copyEndpoints(to: id) { isEqual in
-                peer.equalCopy =
-                    isEqual ? (digest, clock.now + .milliseconds(Self.comparisonIntervalMilliseconds)) : nil
-                completion(isEqual)
-            }
-        }
-    }
-
     /// The first workflow of a new group may call an endpoint at once.
     private func create(
-        _ stub: NamespaceRecord, in id: GroupID, _ registry: Registry, _ completion: @escaping (Bool) -> Void
+        _ stub: NamespaceRecord, in id: GroupID, _ completion: @escaping (Bool) -> Void
     ) {
-        registry.copyEndpoints(to: id) { [self] isEqual in
+        registry.copyEndpoints(to: id) { isEqual in
             guard isEqual else { return completion(false) }
-            registry.tell(id, SyncRegistryRequest(.adopt(stub))) { [self] result in
+            registry.tell(id, SyncRegistryRequest(.adopt(stub))) { result in
                 guard case .success = result else { return completion(false) }
                 propose(.settleStub(NamespaceRecord(number: stub.number, id: stub.id, groupID: id)), completion)
             }
@@ -137,9 +94,9 @@ final class RegistryKeeper: GroupService {
 
     /// The namespace is to be deleted, or no group claims it, as after a recovery that has lost its creation.
     private func removeIfGone(
-        _ stub: NamespaceRecord, _ registry: Registry, _ completion: @escaping (Bool) -> Void
+        _ stub: NamespaceRecord, _ completion: @escaping (Bool) -> Void
     ) {
-        NamespaceRemoval(stub, registry).run(deletes: stub.stubTask == .deletion) { [self] result in
+        NamespaceRemoval(stub, registry).run(deletes: stub.stubTask == .deletion) { result in
             guard case .success = result else { return completion(false) }
             if stub.stubTask != .deletion {
                 group.node.log(
@@ -151,12 +108,11 @@ final class RegistryKeeper: GroupService {
     }
 
     /// A group claims a namespace that the registry lacks. Either the map is behind, or a recovery has lost entries.
-    private func restore(_ claim: NamespaceRecord, _ registry: Registry, _ completion: @escaping (Bool) -> Void) {
-        registry.tell(claim.groupID, SyncRegistryRequest(askedNumbers: [claim.number])) { [self] result in
+    private func restore(_ claim: NamespaceRecord, _ completion: @escaping (Bool) -> Void) {
+        registry.tell(claim.groupID, SyncRegistryRequest(askedNumbers: [claim.number])) { result in
             guard case .success(let answer) = result, answer.namespaces.contains(where: { $0.id == claim.id }),
                 !knows(claim)
             else { return completion(false) }
-            let namespaces = registry.workflows.engine.namespaces
             if namespaces.standing(of: claim.name) == .unknown, namespaces.standing(of: claim.number) == .unknown {
                 return propose(.restoreStub(claim), completion)
             }

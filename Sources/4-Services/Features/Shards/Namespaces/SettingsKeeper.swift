@@ -32,37 +32,29 @@ import RaftoralWorkflows
 /// Shards obey a change a moment apart. The deletion of a version is not atomic with its survey, so it can miss a run
 /// that a client pins meanwhile. A group takes every copy, so it may exceed the size limits that it applies to its own
 /// settings and deployments.
-final class SettingsKeeper: GroupService {
+final class SettingsKeeper {
     /// Spread namespaces whose shards the leader of their home compares at the same time.
     private static let comparedNamespaceCountMax = 32
-    private static let scanIntervalMilliseconds: UInt64 = 1_000
-    /// Only a recovery makes an equal copy differ.
-    private static let comparisonIntervalMilliseconds: UInt64 = 5_000
     /// How long a recovered shard holds back new workflows and activities while it cannot learn which limits its namespace has.
     private static let limitWaitMillisecondsMax: UInt64 = 10_000
 
-    private weak var workflows: Workflows?
-    private var told: [Namespace.Number: (revision: Int64, dueAt: Nanoseconds)] = [:]
-    private var openCount = 0
-    private var scanAt: Nanoseconds = 0
-    private var changeCount = 0
     private var waitEndsAt: Nanoseconds?
 
-    init(_ workflows: Workflows) { self.workflows = workflows }
-
-    func tick() {
-        guard let workflows, workflows.group.isLeader, workflows.group.membership.hasSeveralGroups else { return }
-        let (now, namespaces) = (workflows.node.clock.now, workflows.engine.namespaces)
-        guard now >= scanAt || changeCount != namespaces.settingsChangeCount else { return }
-        (scanAt, changeCount) = (now + .milliseconds(Self.scanIntervalMilliseconds), namespaces.settingsChangeCount)
-        endLongWaits(now: now, workflows)
-        told = told.filter { namespaces[number: $0.key]?.record.settingsRevision == $0.value.revision }
-        let dueAt = { (home: Namespace) in self.told[home.number]?.dueAt ?? 0 }
-        let due = namespaces.all.filter { $0.isSpread && $0.isHome && dueAt($0) <= now }.ordered {
-            dueAt($0) < dueAt($1)
-        }
-        for home in due.prefix(Self.comparedNamespaceCountMax - openCount) {
-            if home.awaitsSettings { recover(home, workflows) } else { tell(home.record, workflows) }
+    func compare(_ workflows: Workflows, by reconciler: ShardReconciler) {
+        endLongWaits(now: workflows.node.clock.now, workflows)
+        let job = reconciler.job(of: .settings)
+        func revision(_ home: Namespace) -> UInt64 { UInt64(bitPattern: home.record.settingsRevision) }
+        func dueTime(_ home: Namespace) -> Nanoseconds { job.dueTime(home.number, revision: revision(home)) }
+        let homes = workflows.engine.namespaces.all.filter { $0.isSpread && $0.isHome }
+        for home in homes.ordered(by: { dueTime($0) < dueTime($1) }) {
+            reconciler.compare(
+                home.number, revision: revision(home), in: .settings, countMax: Self.comparedNamespaceCountMax
+            ) { end in
+                if home.awaitsSettings { return recover(home, workflows) { end(.advanced) } }
+                workflows.syncShards(of: home.record, timeout: .milliseconds(Workflows.shardWaitMillisecondsMax)) {
+                    end($1 == nil ? .equal : .open)
+                }
+            }
         }
     }
 
@@ -85,19 +77,13 @@ final class SettingsKeeper: GroupService {
     }
 
     /// Older settings would take limits from the other shards, and a shorter retention would delete their runs.
-    private func recover(_ home: Namespace, _ workflows: Workflows) {
+    private func recover(_ home: Namespace, _ workflows: Workflows, end: @escaping () -> Void) {
         // The home may still have a range that it has given away.
-        guard workflows.group.servesOwnGroup, let router = workflows.router else { return }
+        guard workflows.group.servesOwnGroup, let router = workflows.router else { return end() }
         let own = home.record
         let request = FetchSettingsRequest(
             shardNamespace: own.name, digests: home.settingsDigests,
             deployments: home.deployments?.all.map(\.name) ?? [])
-        told[own.number] = (own.settingsRevision, .max)
-        openCount += 1
-        let end = { [self] in
-            openCount -= 1
-            told[own.number] = nil
-        }
         router.callShards(of: own.name, timeout: workflows.patience(), request: { _ in request }) { result in
             guard case .success(let shards) = result else { return end() }
             var copies: [ExecutionCommand.CopySettings] = []
@@ -108,19 +94,6 @@ final class SettingsKeeper: GroupService {
                 copies.append(copy)
             }
             workflows.group.propose(.copySettings(own.newestSettings(among: copies)), in: own.name) { _ in end() }
-        }
-    }
-
-    private func tell(_ home: NamespaceRecord, _ workflows: Workflows) {
-        let clock = workflows.node.clock
-        told[home.number] = (home.settingsRevision, .max)
-        openCount += 1
-        workflows.syncShards(of: home, timeout: .milliseconds(Workflows.shardWaitMillisecondsMax)) {
-            [self] _, failure in
-            openCount -= 1
-            guard told[home.number]?.revision == home.settingsRevision else { return }
-            told[home.number]?.dueAt =
-                clock.now + .milliseconds(failure == nil ? Self.comparisonIntervalMilliseconds : 0)
         }
     }
 }

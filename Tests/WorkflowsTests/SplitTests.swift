@@ -199,9 +199,8 @@ final class SplitTests: XCTestCase {
         }
     }
 
-    func test_theSearchForAnInterruptedUpdateIsBounded() throws {
-        let most = UpdateCalls.repeatedUpdateRunCountMax
-        XCTAssertEqual(try [most, most + 1].map { try repeatUpdate(runCount: $0).newest.updates.all.count }, [0, 1])
+    func test_anInterruptedUpdateIsRememberedOverManyRuns() throws {
+        XCTAssertEqual(try repeatUpdate(runCount: 40).newest.updates.all.count, 0)
     }
 
     func test_anUpdateOfRaftoralsAPIThatIsRepeatedAfterTheFreezeDoesNotReachTheNextRun() throws {

@@ -63,6 +63,8 @@ public struct EngineInjectedBugs: Sendable {
     package var endsAdoptedChildren = false
     /// A schedule does not wait for the reset of a run that has continued as new.
     package var forgetsContinuedActions = false
+    /// An update with a start does not look for its id among the earlier runs.
+    package var forgetsInterruptedUpdates = false
 
     public init() {}
 }

@@ -391,6 +391,7 @@ package final class EngineMachine: StateMachine {
         engine.injectedBugs.limitsEachShard = injectedBugs.contains(.limitsEachShard)
         engine.injectedBugs.drainsAtHome = injectedBugs.contains(.drainsAtHome)
         engine.injectedBugs.endsAdoptedChildren = injectedBugs.contains(.endsAdoptedChildren)
+        engine.injectedBugs.forgetsInterruptedUpdates = injectedBugs.contains(.forgetsInterruptedUpdates)
         engine.injectedBugs.forgetsContinuedActions = injectedBugs.contains(.forgetsContinuedActions)
         engine.injectedBugs.forgetsPins = injectedBugs.contains(.forgetsPins)
         engine.injectedBugs.forgetsSignals = injectedBugs.contains(.forgetsSignals)

@@ -53,7 +53,6 @@ package final class Workflows: GroupService {
     }
 
     package var engine: ExecutionMachine { machine.engine }
-    package var lastFreeze: LastFreeze { deadlines.lastFreeze }
 
     /// Serves both APIs.
     package func register(on router: Router) {

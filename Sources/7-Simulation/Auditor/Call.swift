@@ -22,7 +22,8 @@ package struct Effect: Hashable, CustomStringConvertible {
     init?(of event: Temporal.HistoryEvent) {
         switch event.attributes {
         case .workflowExecutionSignaledEventAttributes(let signal): self.init(.signal, signal.signalName)
-        case .workflowExecutionUpdateAcceptedEventAttributes(let update): self.init(.update, update.protocolInstanceID)
+        case .workflowExecutionUpdateAcceptedEventAttributes(let update):
+            self.init(.update, Self.tag(inUpdateID: update.protocolInstanceID))
         case .workflowExecutionCancelRequestedEventAttributes(let request): self.init(.cancellation, request.cause)
         case .workflowExecutionTerminatedEventAttributes(let end): self.init(.termination, end.reason)
         case .workflowExecutionPausedEventAttributes(let pause): self.init(.pause, pause.reason)
@@ -43,8 +44,8 @@ package final class Call {
     package var mustAct = true
     /// Somebody has sent it again on purpose, after its outcome was known.
     package var isRepeated = false
-    /// For an update: a node sends it again after a split, where the caller of Temporal's API would.
-    package var isResentByNodes = false
+    /// For an update: the program has chosen its id, which is free again once a node has answered.
+    package var hasChosenID = false
     /// For a result: the attempt that has sent it.
     package var attempt: Attempt?
     /// For a reset: whether it reapplies signals.
@@ -137,5 +138,19 @@ package struct Decision {
                 .markerRecorded, .workflowPropertiesModified, .upsertWorkflowSearchAttributes,
                 .activityTaskCancelRequested, .nexusOperationCancelRequested,
             ].contains(event.eventType)
+    }
+}
+
+extension Effect {
+    private static let uuidPrefix = "00000000-0000-4000-8000-"
+
+    /// An update id as SDKs make it. Precondition: the tag has up to 9 digits and small letters, and does not begin with 0.
+    package static func uuid(of tag: String) -> String {
+        let digits = String(UInt64(tag, radix: 36) ?? 0, radix: 16)
+        return uuidPrefix + String(repeating: "0", count: 12 - digits.count) + digits
+    }
+
+    private static func tag(inUpdateID id: String) -> String {
+        id.hasPrefix(uuidPrefix) ? String(UInt64(id.suffix(12), radix: 16) ?? 0, radix: 36) : id
     }
 }

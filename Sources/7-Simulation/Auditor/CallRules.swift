@@ -10,7 +10,7 @@ extension Auditor {
             let traces = evidence.traces(of: call.effect)
             if call.isRefused, let trace = traces.first {
                 report(
-                    call.isResentByNodes ? .updatesActOnce : .refusedNeverActs, of: trace.run.workflowID,
+                    .refusedNeverActs, of: trace.run.workflowID,
                     "\(call.effect) is in \(trace.run.name)")
             }
             if traces.isEmpty, call.mustAct, call.acknowledgedAt != nil, let id = call.workflowID,
@@ -33,7 +33,7 @@ extension Auditor {
     }
 
     private func rule(against call: Call, actingIn first: Run, _ second: Run) -> Rule {
-        guard call.effect.kind == .update, call.sentCount > 1 || call.isResentByNodes, first.runID != second.runID
+        guard call.effect.kind == .update, call.sentCount > 1, first.runID != second.runID
         else { return .actsOnce }
         let isContinued =
             first.end?.eventType == .workflowExecutionContinuedAsNew
@@ -54,7 +54,17 @@ extension Auditor {
         case .decision, .result: return true
         case .update:
             // A reset admits again the updates after its point.
-            return first.origin == nil && second.origin == nil && !call.isRepeated
+            guard first.origin == nil, second.origin == nil else { return false }
+            // No node can tell an answer that was lost from one that has arrived.
+            let isFree = call.hasChosenID && (call.isRepeated || call.sentCount > call.sentBackCount + 1)
+            // The memory goes with a deleted run, and a reset may exclude the update.
+            let isForgotten =
+                incompleteIDs.contains(first.workflowID)
+                || evidence.runs(of: first.workflowID).contains {
+                    (first.beginTime...max(first.beginTime, second.beginTime)).contains($0.beginTime)
+                        && ($0.origin != nil || deletedRunIDs.contains($0.runID))
+                }
+            return !isFree && !isForgotten
         case .start, .reset:
             let isBetween = { (run: Run) in
                 run.runID != first.runID && run.runID != second.runID

@@ -2152,6 +2152,96 @@ void   raftoral__engine__list_position__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__list_position__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__forget_update__init
+                     (Raftoral__Engine__ForgetUpdate         *message)
+{
+  static const Raftoral__Engine__ForgetUpdate init_value = RAFTORAL__ENGINE__FORGET_UPDATE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__forget_update__get_packed_size
+                     (const Raftoral__Engine__ForgetUpdate *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__forget_update__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__forget_update__pack
+                     (const Raftoral__Engine__ForgetUpdate *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__forget_update__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__forget_update__pack_to_buffer
+                     (const Raftoral__Engine__ForgetUpdate *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__forget_update__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ForgetUpdate *
+       raftoral__engine__forget_update__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ForgetUpdate *)
+     protobuf_c_message_unpack (&raftoral__engine__forget_update__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__forget_update__free_unpacked
+                     (Raftoral__Engine__ForgetUpdate *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__forget_update__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__earlier_update__init
+                     (Raftoral__Engine__EarlierUpdate         *message)
+{
+  static const Raftoral__Engine__EarlierUpdate init_value = RAFTORAL__ENGINE__EARLIER_UPDATE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__earlier_update__get_packed_size
+                     (const Raftoral__Engine__EarlierUpdate *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__earlier_update__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__earlier_update__pack
+                     (const Raftoral__Engine__EarlierUpdate *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__earlier_update__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__earlier_update__pack_to_buffer
+                     (const Raftoral__Engine__EarlierUpdate *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__earlier_update__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__EarlierUpdate *
+       raftoral__engine__earlier_update__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__EarlierUpdate *)
+     protobuf_c_message_unpack (&raftoral__engine__earlier_update__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__earlier_update__free_unpacked
+                     (Raftoral__Engine__EarlierUpdate *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__earlier_update__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__update_execution__init
                      (Raftoral__Engine__UpdateExecution         *message)
 {
@@ -4729,7 +4819,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[80] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[81] =
 {
   {
     "start",
@@ -5691,6 +5781,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "forget_update",
+    400,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, forget_update),
+    &raftoral__engine__forget_update__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -5729,6 +5831,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   70,   /* field[70] = expire_runs */
   7,   /* field[7] = fail_workflow_task */
   77,   /* field[77] = forget_answers */
+  80,   /* field[80] = forget_update */
   11,   /* field[11] = heartbeat */
   66,   /* field[66] = hold_run */
   64,   /* field[64] = import_run */
@@ -5774,7 +5877,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[18 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[19 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -5794,7 +5897,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 310, 75 },
   { 330, 78 },
   { 360, 79 },
-  { 0, 80 }
+  { 400, 80 },
+  { 0, 81 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -5804,10 +5908,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  80,
+  81,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  18,  raftoral__engine__execution_command__number_ranges,
+  19,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -10552,6 +10656,134 @@ const ProtobufCMessageDescriptor raftoral__engine__list_position__descriptor =
   (ProtobufCMessageInit) raftoral__engine__list_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__engine__forget_update__field_descriptors[3] =
+{
+  {
+    "workflow_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ForgetUpdate, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ForgetUpdate, update_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ForgetUpdate, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__forget_update__field_indices_by_name[] = {
+  2,   /* field[2] = run */
+  1,   /* field[1] = update_id */
+  0,   /* field[0] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__engine__forget_update__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__forget_update__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ForgetUpdate",
+  "ForgetUpdate",
+  "Raftoral__Engine__ForgetUpdate",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ForgetUpdate),
+  3,
+  raftoral__engine__forget_update__field_descriptors,
+  raftoral__engine__forget_update__field_indices_by_name,
+  1,  raftoral__engine__forget_update__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__forget_update__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__earlier_update__field_descriptors[3] =
+{
+  {
+    "fingerprint",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EarlierUpdate, fingerprint),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EarlierUpdate, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "asked_milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EarlierUpdate, asked_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__earlier_update__field_indices_by_name[] = {
+  2,   /* field[2] = asked_milliseconds */
+  0,   /* field[0] = fingerprint */
+  1,   /* field[1] = run */
+};
+static const ProtobufCIntRange raftoral__engine__earlier_update__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__earlier_update__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.EarlierUpdate",
+  "EarlierUpdate",
+  "Raftoral__Engine__EarlierUpdate",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__EarlierUpdate),
+  3,
+  raftoral__engine__earlier_update__field_descriptors,
+  raftoral__engine__earlier_update__field_indices_by_name,
+  1,  raftoral__engine__earlier_update__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__earlier_update__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__engine__update_execution__field_descriptors[1] =
 {
   {
@@ -12694,7 +12926,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[71] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[72] =
 {
   {
     "run_id",
@@ -13548,6 +13780,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "earlier_updates",
+    406,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, n_earlier_updates),
+    offsetof(Raftoral__Engine__ExecutionState, earlier_updates),
+    &raftoral__engine__earlier_update__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -13566,6 +13810,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   5,   /* field[5] = closed_index */
   4,   /* field[4] = closed_milliseconds */
   43,   /* field[43] = deleted */
+  71,   /* field[71] = earlier_updates */
   29,   /* field[29] = event_count */
   28,   /* field[28] = execution_milliseconds */
   16,   /* field[16] = expires_milliseconds */
@@ -13639,7 +13884,7 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 220, 63 },
   { 310, 64 },
   { 400, 65 },
-  { 0, 71 }
+  { 0, 72 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -13649,7 +13894,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  71,
+  72,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
   15,  raftoral__engine__execution_state__number_ranges,
@@ -15284,7 +15529,7 @@ const ProtobufCMessageDescriptor raftoral__engine__parent_closed__descriptor =
   (ProtobufCMessageInit) raftoral__engine__parent_closed__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__workflow_update__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__engine__workflow_update__field_descriptors[11] =
 {
   {
     "update_id",
@@ -15406,11 +15651,24 @@ static const ProtobufCFieldDescriptor raftoral__engine__workflow_update__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "asked_milliseconds",
+    400,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__WorkflowUpdate, asked_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__workflow_update__field_indices_by_name[] = {
   3,   /* field[3] = accepted_event_id */
   5,   /* field[5] = admitted_event_id */
   1,   /* field[1] = admitted_index */
+  10,   /* field[10] = asked_milliseconds */
   8,   /* field[8] = attached_requests */
   4,   /* field[4] = completed_event_id */
   7,   /* field[7] = failed_task_count */
@@ -15419,11 +15677,12 @@ static const unsigned raftoral__engine__workflow_update__field_indices_by_name[]
   6,   /* field[6] = suspect */
   0,   /* field[0] = update_id */
 };
-static const ProtobufCIntRange raftoral__engine__workflow_update__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__workflow_update__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 95, 8 },
-  { 0, 10 }
+  { 400, 10 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__workflow_update__descriptor =
 {
@@ -15433,10 +15692,10 @@ const ProtobufCMessageDescriptor raftoral__engine__workflow_update__descriptor =
   "Raftoral__Engine__WorkflowUpdate",
   "raftoral.engine",
   sizeof(Raftoral__Engine__WorkflowUpdate),
-  10,
+  11,
   raftoral__engine__workflow_update__field_descriptors,
   raftoral__engine__workflow_update__field_indices_by_name,
-  2,  raftoral__engine__workflow_update__number_ranges,
+  3,  raftoral__engine__workflow_update__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__workflow_update__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

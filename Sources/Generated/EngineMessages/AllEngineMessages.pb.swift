@@ -73,6 +73,7 @@ package enum AllEngineMessages {
         BatchSelection.self,
         ConfirmedRuns.self,
         ListPosition.self,
+        EarlierUpdate.self,
         Repair.self,
         Origin.self,
         LateOperation.self,

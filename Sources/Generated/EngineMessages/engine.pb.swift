@@ -327,6 +327,8 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case split(ExecutionCommand.Split)
     /// Likewise.
     case endSplit(ExecutionCommand.EndSplit)
+    /// From protocol level 9 on.
+    case forgetUpdate(ExecutionCommand.ForgetUpdate)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -424,6 +426,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 300: self = .dropStrays(try FieldReader.present(raw.pointee.drop_strays, "raftoral.engine.ExecutionCommand.drop_strays"))
         case 210: self = .split(try FieldReader.present(raw.pointee.split, "raftoral.engine.ExecutionCommand.split"))
         case 211: self = .endSplit(try FieldReader.present(raw.pointee.end_split, "raftoral.engine.ExecutionCommand.end_split"))
+        case 400: self = .forgetUpdate(try FieldReader.present(raw.pointee.forget_update, "raftoral.engine.ExecutionCommand.forget_update"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -431,6 +434,7 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .forgetUpdate(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(400, since: mark) }
         case .allot(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(360, since: mark) }
         case .copySettings(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(330, since: mark) }
         case .forgetAnswers(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(312, since: mark) }
@@ -2954,6 +2958,83 @@ extension ListPosition: ProtobufMessage {
 }
 
 extension ExecutionCommand {
+    /// The caller has heard what became of an update. So its id is free for another update in the next run.
+    public struct ForgetUpdate: Equatable, Sendable {
+        public var workflowID: String
+        public var updateID: String
+        /// That has taken the update.
+        public var run: LogIndex
+
+        public init(workflowID: String = "", updateID: String = "", run: LogIndex = 0) {
+            self.workflowID = workflowID
+            self.updateID = updateID
+            self.run = run
+        }
+    }
+}
+
+extension ExecutionCommand.ForgetUpdate: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ForgetUpdate
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__forget_update__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.ForgetUpdate.workflow_id"),
+            updateID: try FieldReader.text(raw.pointee.update_id, "raftoral.engine.ForgetUpdate.update_id"),
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.ForgetUpdate.run"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.run.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+        if !self.updateID.isEmpty { writer.text(2, self.updateID) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
+    }
+}
+
+/// An update that an earlier run of the workflow id has accepted, and whose caller may send it again.
+public struct EarlierUpdate: ComparedByEncoding {
+    /// Of its id.
+    public var fingerprint: UInt64
+    public var run: LogIndex
+    public var askedMilliseconds: Int64
+
+    public init(fingerprint: UInt64 = 0, run: LogIndex = 0, askedMilliseconds: Int64 = 0) {
+        self.fingerprint = fingerprint
+        self.run = run
+        self.askedMilliseconds = askedMilliseconds
+    }
+}
+
+extension EarlierUpdate: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__EarlierUpdate
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__earlier_update__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.EarlierUpdate" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__earlier_update__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            fingerprint: raw.pointee.fingerprint,
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.EarlierUpdate.run"),
+            askedMilliseconds: raw.pointee.asked_milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.askedMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.askedMilliseconds)) }
+        if self.run.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+        if self.fingerprint != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.fingerprint)) }
+    }
+}
+
+extension ExecutionCommand {
     public struct Update: Equatable, Sendable {
         public var request: Temporal.UpdateWorkflowExecutionRequest
 
@@ -4284,12 +4365,14 @@ public struct ExecutionState: ComparedByEncoding {
     public var awaitsFamilyMilliseconds: Int64
     /// That were open when the run failed, timed out or was terminated.
     public var lateOperations: [LateOperation]
+    /// The oldest first.
+    public var earlierUpdates: [EarlierUpdate]
     /// How often entries have changed the run.
     public var transitionCount: Int64
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -4358,6 +4441,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.holdsRepairedActivities = holdsRepairedActivities
         self.awaitsFamilyMilliseconds = awaitsFamilyMilliseconds
         self.lateOperations = lateOperations
+        self.earlierUpdates = earlierUpdates
         self.transitionCount = transitionCount
         self.buildPlace = buildPlace
     }
@@ -4465,12 +4549,14 @@ extension ExecutionState: ProtobufMessage {
             holdsRepairedActivities: raw.pointee.holds_repaired_activities != 0,
             awaitsFamilyMilliseconds: raw.pointee.awaits_family_milliseconds,
             lateOperations: try FieldReader.list(raw.pointee.n_late_operations, raw.pointee.late_operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.late_operations") },
+            earlierUpdates: try FieldReader.list(raw.pointee.n_earlier_updates, raw.pointee.earlier_updates) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.earlier_updates") },
             transitionCount: raw.pointee.transition_count,
             buildPlace: raw.pointee.build_place)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.earlierUpdates.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(406, since: mark) } }
         for element in self.lateOperations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(405, since: mark) } }
         if self.awaitsFamilyMilliseconds != 0 { writer.varint(404, UInt64(truncatingIfNeeded: self.awaitsFamilyMilliseconds)) }
         if self.holdsRepairedActivities { writer.varint(403, self.holdsRepairedActivities ? 1 : 0) }
@@ -5631,8 +5717,10 @@ public struct WorkflowUpdate: ComparedByEncoding {
     public var attachedRequests: [Temporal.Request]
     /// Temporal.api.nexus.v1.PropagatedSerializationContext.
     public var nexusContext: [UInt8]
+    /// From protocol level 9 on: when it was last sent, or completed. 0: its caller will not send it again.
+    public var askedMilliseconds: Int64
 
-    public init(updateID: String = "", admittedIndex: LogIndex = 0, request: Temporal.Request? = nil, acceptedEventID: Int64 = 0, completedEventID: Int64 = 0, admittedEventID: Int64 = 0, isSuspect: Bool = false, failedTaskCount: Int32 = 0, attachedRequests: [Temporal.Request] = [], nexusContext: [UInt8] = []) {
+    public init(updateID: String = "", admittedIndex: LogIndex = 0, request: Temporal.Request? = nil, acceptedEventID: Int64 = 0, completedEventID: Int64 = 0, admittedEventID: Int64 = 0, isSuspect: Bool = false, failedTaskCount: Int32 = 0, attachedRequests: [Temporal.Request] = [], nexusContext: [UInt8] = [], askedMilliseconds: Int64 = 0) {
         self.updateID = updateID
         self.admittedIndex = admittedIndex
         self.request = request
@@ -5643,6 +5731,7 @@ public struct WorkflowUpdate: ComparedByEncoding {
         self.failedTaskCount = failedTaskCount
         self.attachedRequests = attachedRequests
         self.nexusContext = nexusContext
+        self.askedMilliseconds = askedMilliseconds
     }
 }
 
@@ -5670,11 +5759,13 @@ extension WorkflowUpdate: ProtobufMessage {
             isSuspect: raw.pointee.suspect != 0,
             failedTaskCount: raw.pointee.failed_task_count,
             attachedRequests: try FieldReader.list(raw.pointee.n_attached_requests, raw.pointee.attached_requests) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.WorkflowUpdate.attached_requests") },
-            nexusContext: FieldReader.bytes(raw.pointee.nexus_context))
+            nexusContext: FieldReader.bytes(raw.pointee.nexus_context),
+            askedMilliseconds: raw.pointee.asked_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.askedMilliseconds != 0 { writer.varint(400, UInt64(truncatingIfNeeded: self.askedMilliseconds)) }
         if !self.nexusContext.isEmpty { writer.bytes(96, self.nexusContext) }
         for element in self.attachedRequests.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(95, since: mark) } }
         if self.failedTaskCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.failedTaskCount)) }

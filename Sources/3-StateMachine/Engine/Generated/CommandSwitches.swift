@@ -87,6 +87,7 @@ extension ExecutionCommand {
         case .dropStrays(let command): type(of: command).requiredLevel
         case .split(let command): type(of: command).requiredLevel
         case .endSplit(let command): type(of: command).requiredLevel
+        case .forgetUpdate(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -171,6 +172,7 @@ extension ExecutionCommand {
         case .dropStrays(let command): command.runTarget
         case .split(let command): command.runTarget
         case .endSplit(let command): command.runTarget
+        case .forgetUpdate(let command): command.runTarget
         }
     }
     var needsNamespace: Bool {
@@ -255,6 +257,7 @@ extension ExecutionCommand {
         case .dropStrays(let command): command.needsNamespace
         case .split(let command): command.needsNamespace
         case .endSplit(let command): command.needsNamespace
+        case .forgetUpdate(let command): command.needsNamespace
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -339,6 +342,7 @@ extension ExecutionCommand {
         case .dropStrays(let command): command.receivers(from: run)
         case .split(let command): command.receivers(from: run)
         case .endSplit(let command): command.receivers(from: run)
+        case .forgetUpdate(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -423,6 +427,7 @@ extension ExecutionCommand {
         case .dropStrays(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .split(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .endSplit(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .forgetUpdate(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -507,6 +512,7 @@ extension ExecutionCommand {
         case .dropStrays(let command): command.expectedTasks
         case .split(let command): command.expectedTasks
         case .endSplit(let command): command.expectedTasks
+        case .forgetUpdate(let command): command.expectedTasks
         }
     }
     package var traits: CommandTraits {
@@ -591,6 +597,7 @@ extension ExecutionCommand {
         case .dropStrays(let command): command.traits
         case .split(let command): command.traits
         case .endSplit(let command): command.traits
+        case .forgetUpdate(let command): command.traits
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -675,6 +682,7 @@ extension ExecutionCommand {
         case .dropStrays(let command): try command.apply(in: engine, &change)
         case .split(let command): try command.apply(in: engine, &change)
         case .endSplit(let command): try command.apply(in: engine, &change)
+        case .forgetUpdate(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil) -> Self {
@@ -916,5 +924,8 @@ extension ExecutionCommand {
     }
     @inlinable package static func endSplit(plan: GroupID = 0, isCommitted: Bool = false, namespaces: [NamespaceRecord] = [], kept: [NamespaceRecord] = []) -> Self {
         .endSplit(.init(plan: plan, isCommitted: isCommitted, namespaces: namespaces, kept: kept))
+    }
+    @inlinable package static func forgetUpdate(workflowID: String = "", updateID: String = "", run: LogIndex = 0) -> Self {
+        .forgetUpdate(.init(workflowID: workflowID, updateID: updateID, run: run))
     }
 }

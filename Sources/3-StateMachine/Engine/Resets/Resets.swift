@@ -72,7 +72,7 @@ struct Resets {
                 newest.reset.terminate(forResetOf: base, request.reason, &change)
             }
         }
-        let run = engine.insert(next.state, change)
+        let run = engine.starts.insert(next.state, after: newest, &change)
         run.history = next.history
         run.resetMemory = next.flaw.map { "event \($0.eventID): \($0.problem)" }
         run.swift.followHistory()
@@ -89,6 +89,7 @@ struct Resets {
             for (event, links) in next.events { run.append(event, change, links: links) }
             run.reportToRemoteSchedule()
             run.updates.inherit(admitted, engine.rules)
+            run.updates.takeCallers(of: chain)
             adopt(children, for: run, &change)
             if !request.resetReapplyExcludeTypes.contains(.nexus) { run.operations.takeLateResults(of: base, &change) }
             run.workflowTask.schedule(&change)

@@ -1,3 +1,4 @@
+import RaftoralEngineMessages
 import RaftoralBase
 
 /// One feature's share of a run. The stored state of a run is one message, so a part is a view of it. The line `State:` of a part's
@@ -18,6 +19,8 @@ protocol RunPart {
     func obstacle(to move: Move) -> Move.Obstacle?
     /// The reset is certain. Takes from this run what only the new one may have.
     func yield(toReset next: ResetRun)
+    /// Another run becomes the newest one of the workflow id, by whichever means. Gives it what belongs to that id.
+    func pass(toNextRun next: inout ExecutionState, _ change: borrowing Change)
     /// The earliest time at which `advance` has work in a running run.
     var deadline: Int64? { get }
     /// Does the work of `deadline`, and so moves or ends that deadline.
@@ -44,6 +47,7 @@ protocol RunPart {
 }
 
 extension RunPart {
+    func pass(toNextRun _: inout ExecutionState, _: borrowing Change) {}
     func yield(toReset _: ResetRun) {}
     var deadline: Int64? { nil }
     func advance(_: inout Change) { invariantBroken("only a part with a deadline advances") }
@@ -181,6 +185,12 @@ enum Parts {
         let next: Successor
 
         func visit(_ part: some RunPart, _ change: inout Change) { part.pass(toSuccessor: next, change) }
+    }
+
+    struct PassToNextRun: PartVisitor {
+        let change: Change
+
+        func visit(_ part: some RunPart, _ next: inout ExecutionState) { part.pass(toNextRun: &next, change) }
     }
 
     struct BrokenInvariant: PartVisitor {

@@ -32,6 +32,11 @@ package struct RunStarts {
                 reached("a start repeats an update that the last run knows")
                 return .started(last.id.index, runID: last.state.runID, isNew: false)
             }
+            if let updateID = start.update?.request?.meta?.updateID, !change.injectedBugs.forgetsInterruptedUpdates,
+                let taker = last.updates.endedRun(thatTook: updateID, change)
+            {
+                return .updating(taker)
+            }
             if let signal = start.signal, last.signals.knows(signal.requestID, engine.rules) {
                 reached("a start repeats a signal that the last run knows")
                 return .started(last.id.index, runID: last.state.runID, isNew: false)
@@ -74,7 +79,7 @@ package struct RunStarts {
             try engine.requireCapacity(change)
         }
         try start.requireRoomForUpdate(change)
-        return try begin(start, &change)
+        return try begin(start, after: last, &change)
     }
 
     /// Below level 7: whether a run that the machine has forgotten may forbid such a start. The proposer has to look that up.
@@ -141,7 +146,7 @@ package struct RunStarts {
     }
 
     func begin(
-        _ asked: ExecutionCommand.Start, _ change: inout Change
+        _ asked: ExecutionCommand.Start, after last: Execution?, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         var start = asked
         // A change copies the command and its request.
@@ -165,7 +170,7 @@ package struct RunStarts {
             parent: start.parent, root: start.parent?.root, lastCompletionResult: start.outcome?.result ?? [],
             executionMilliseconds: change.now + delay, function: start.function,
             hasCorrectedChain: engine.rules.correctsNewChains)
-        let run = engine.insert(consume state, change)
+        let run = insert(consume state, after: last, &change)
         run.version.begin(with: versioning)
         let isEager = mayBeEager && run.version.ofNextTask == .init(options: start.request.eagerWorkerDeploymentOptions)
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in

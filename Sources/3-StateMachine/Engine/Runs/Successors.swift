@@ -32,7 +32,7 @@ extension RunStarts {
     func begin(_ successor: Successor, after former: Execution, _ change: inout Change) {
         engine.deliveries.separateRemote(of: former, &change)
         former.visitParts(Parts.PassToSuccessor(next: successor), &change)
-        engine.update(engine.insert(successor.state, change), &change) { run, change in
+        engine.update(insert(successor.state, after: former, &change), &change) { run, change in
             var request = successor.state.request
             request.input = successor.input
             request.header = successor.header
@@ -53,6 +53,14 @@ extension RunStarts {
             for signal in successor.signals { run.append(.workflowExecutionSignaledEventAttributes(signal), change) }
             run.workflowTask.schedule(&change)
         }
+    }
+
+    /// Inserts the run that the entry begins.
+    /// - Parameter newest: of its workflow id until now. It has ended.
+    func insert(_ state: consuming ExecutionState, after newest: Execution?, _ change: inout Change) -> Execution {
+        let run = engine.insert(state, change)
+        newest?.visitParts(Parts.PassToNextRun(change: change), &run.state)
+        return run
     }
 }
 

@@ -92,7 +92,8 @@ struct SwiftCommands {
             let run = try begin(ExecutionCommand.Start(start, change), with: options, &change)
             return .started(engine.runID(at: run), workflowID: start.workflowID)
         }
-        if let last = engine.lookUp(workflowID: start.workflowID), last.isRunning { throw .alreadyExists(last.id) }
+        let last = engine.lookUp(workflowID: start.workflowID)
+        if let last, last.isRunning { throw .alreadyExists(last.id) }
         if let other = engine.formerRuns?.runningRun(workflowID: start.workflowID) { throw .alreadyExists(other) }
         if let reason = engine.scope.refusalOfStart() { throw .quotaReached(reason) }
         try limits.require(.runningCount, engine.runningCount + 1, max: limits.runningCountMax)
@@ -104,7 +105,7 @@ struct SwiftCommands {
             )
         }
         let command = ExecutionCommand.Start(start, change)
-        do throws(ExecutionRejection) { _ = try engine.starts.begin(command, &change) } catch {
+        do throws(ExecutionRejection) { _ = try engine.starts.begin(command, after: last, &change) } catch {
             throw .invalid("the run cannot begin: \(error)")
         }
         return .started(RunID(group: engine.group, index: change.index), workflowID: start.workflowID)

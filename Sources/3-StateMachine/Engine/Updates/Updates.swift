@@ -6,12 +6,12 @@ import RaftoralTemporalMessages
 extension Execution { package var updates: UpdatePart { UpdatePart(run: self) } }
 
 /// The updates of a run: changes that a worker checks, carries out and answers. A rejected update leaves nothing.
-/// - State: `updates`.
+/// - State: `updates`, `earlierUpdates`.
 package struct UpdatePart: RunPart {
     package let run: Execution
 
     package var all: [WorkflowUpdate] { run.state.updates }
-    var byteCount: Int { all.isEmpty ? 0 : all.reduce(0) { $0 + $1.byteCount } }
+    var byteCount: Int { 24 * run.state.earlierUpdates.count + (all.isEmpty ? 0 : all.reduce(0) { $0 + $1.byteCount }) }
 
     func didClose(_: borrowing Change) {
         for index in all.indices {
@@ -34,10 +34,11 @@ package struct UpdatePart: RunPart {
         let updateID = request.meta?.updateID ?? ""
         if let index = updateIndex(of: updateID, change.rules), run.isRunning || all[index].acceptedEventID > 0 {
             if !request.completionCallbacks.isEmpty { try attach(request, toUpdateAt: index, change) }
-            return
+            return expectRepetition(at: index, change)
         }
         try requireRoom(for: request)
         run.state.updates.append(WorkflowUpdate(request, admittedIndex: change.index))
+        expectRepetition(at: all.count - 1, change)
         if run.isSwiftWorkflow || !change.rules.discardsTasksSafely { run.endBackoff(change) }
         if run.isSwiftWorkflow { return try accept(request, updateID, &change) }
         // A first task that is due has to stay, whatever becomes of the update.
@@ -74,7 +75,7 @@ package struct UpdatePart: RunPart {
     }
 
     /// The open ones are the last ones.
-    private func updateIndex(of updateID: String, _ rules: Rules) -> Int? {
+    func updateIndex(of updateID: String, _ rules: Rules) -> Int? {
         all.indices.last { rules.isSame(all[$0].updateID, updateID) }
     }
 
@@ -218,6 +219,7 @@ package struct UpdatePart: RunPart {
                     meta: response.meta, outcome: response.outcome, acceptedEventID: all[index].acceptedEventID), change
             )
             run.callbacks.trigger(of: all[index], change)
+            if all[index].askedMilliseconds > 0 { expectRepetition(at: index, change) }
         case .rejection(let rejection): reject(index, rejection.failure, &change)
         }
     }
@@ -459,8 +461,12 @@ extension ExecutionCommand.Update: AnyLevelCommand {
     var expectedTasks: ExpectedTasks { .workflowTask(of: request.workflowExecution) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let updateID = request.request?.meta?.updateID ?? ""
+        if let taker = try engine.find(request.workflowExecution).updates.endedRun(thatTook: updateID, change) {
+            return .updating(taker)
+        }
         let run = try engine.find(request.workflowExecution, chain: request.firstExecutionRunID)
-        if !run.updates.knows(request.request?.meta?.updateID ?? "", engine.rules) { try engine.requireSpace(change) }
+        if !run.updates.knows(updateID, engine.rules) { try engine.requireSpace(change) }
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
             try run.updates.admit(request, &change)
             return .updating(run.id.index)

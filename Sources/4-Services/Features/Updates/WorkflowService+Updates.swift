@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralTransport
 import RaftoralEngine
 import RaftoralMessages
@@ -23,14 +24,9 @@ extension WorkflowService {
             let asked = Temporal.Request(meta: .init(updateID: updateID, identity: "raftoral"), input: input.encoded())
             guard !run.isSwiftWorkflow else { return send(asked, to: run, call) }
             let calls = UpdateCalls(workflows: workflows, namespace: namespace)
-            func update(_ run: Execution) {
-                calls.update(call, .init(workflowExecution: run.execution, request: asked), by: nil) {
-                    UpdateOutcome($2).response
-                }
+            calls.update(call, .init(workflowExecution: run.execution, request: asked), by: nil) {
+                UpdateOutcome($2).response
             }
-            guard calls.expectsRepetitions, !calls.forgetsInterrupted, request.runID == nil, request.runUUID.isEmpty
-            else { return update(run) }
-            calls.joinInterrupted(.init(request: asked), of: run.request.workflowID, call) { update($0 ?? run) }
         }
     }
 
@@ -44,8 +40,9 @@ extension WorkflowService {
         }
         propose(.update(request: .init(workflowExecution: run.execution, request: update)), to: run, call) {
             send(update, to: $0, call)
-        } applied: {
-            runs.find(.index(run.id.index), in: namespace, for: call) { run in
+        } applied: { result in
+            guard case .updating(let taker) = result else { return call.fail(CommandError.unreadable) }
+            runs.find(.index(taker), in: namespace, for: call) { run in
                 guard !answer(update, of: run, call) else { return }
                 runs.wait(for: run, followsChanges: true, call) { run, _ in answer(update, of: run, call) }
             }

@@ -39,16 +39,21 @@ struct UpdateCalls: NamespaceService {
         if let handler = HandlerCall(call, with: request.callbacks, in: namespace, workflows) {
             return handler.begin { updateWorkflowExecution($0, asked) }
         }
-        let response: StageAnswer = { run, stage, outcome in run.response(to: request, stage, outcome, engine.rules) }
-        let end = endOfWait
-        let send: () -> Void = { update(call, request, by: end, response) }
-        guard expectsRepetitions, let named = request.workflowExecution, named.runID.isEmpty
-        else { return send() }
-        joinInterrupted(request, of: named.workflowID, call) { run in
-            guard let run else { return send() }
-            awaitUpdate(
-                request.updateID, of: run.id.index, until: request.wantedStage, by: end, call, response, again: send)
+        update(call, request, by: endOfWait) { run, stage, outcome in
+            willAnswer(call, about: asked.updateID, of: run, stage)
+            return run.response(to: request, stage, outcome, engine.rules)
         }
+    }
+
+    /// Frees an id that the caller has chosen. SDKs make a UUID for each other update and never use it again, so it stays
+    /// remembered also if this answer is lost.
+    private func willAnswer(_ call: any ServiceCall, about updateID: String, of run: Execution, _ stage: Stage) {
+        guard stage != .admitted, !call.isCancelled, !updateID.isUUID,
+            run.updates.expectsRepetition(of: updateID, engine.rules)
+        else { return }
+        workflows.group.propose(
+            .forgetUpdate(workflowID: run.request.workflowID, updateID: updateID, run: run.id.index), in: namespace
+        ) { _ in }
     }
 
     private func prepared(_ asked: Temporal.UpdateWorkflowExecutionRequest) -> Temporal.UpdateWorkflowExecutionRequest {
@@ -83,7 +88,8 @@ struct UpdateCalls: NamespaceService {
                 updateID, of: run, until: wanted == .unspecified ? .admitted : wanted, by: endOfWait,
                 call
             ) { run, stage, outcome in
-                Temporal.PollWorkflowExecutionUpdateResponse(
+                willAnswer(call, about: updateID, of: run, stage)
+                return Temporal.PollWorkflowExecutionUpdateResponse(
                     outcome: outcome, stage: stage,
                     updateRef: .init(workflowExecution: run.execution, updateID: updateID),
                     propagatedNexusSerializationContext: run.updates.nexusContext(ofUpdate: updateID, engine.rules))
@@ -201,13 +207,7 @@ struct UpdateCalls: NamespaceService {
         {
             return handler.begin { executeMultiOperation($0, request) }
         }
-        let (first, second, end) = (starts.prepared(start), prepared(update), endOfWait)
-        guard expectsRepetitions, !forgetsInterrupted else { return startAndUpdate(call, first, second, by: end) }
-        joinInterrupted(second, of: start.workflowID, updating) { run in
-            guard let run else { return startAndUpdate(call, first, second, by: end) }
-            let isNew = run.request.requestID.isExactly(first.requestID)
-            awaitBoth(call, first, second, of: run.id.index, runID: run.state.runID, isNew: isNew, by: end)
-        }
+        startAndUpdate(call, starts.prepared(start), prepared(update), by: endOfWait)
     }
 
     private func startAndUpdate(
@@ -222,10 +222,16 @@ struct UpdateCalls: NamespaceService {
                 default: return rejection.fail(JointOperation.update().of(call))
                 }
             }
-            guard let result = call.succeeded(result), case .started(let run, let runID, let isNew, _) = result else {
-                return
+            switch call.succeeded(result) {
+            case .started(let run, let runID, let isNew, _)?:
+                awaitBoth(call, start, update, of: run, runID: runID, isNew: isNew, by: end)
+            case .updating(let taker)?:
+                runs.find(.index(taker), in: namespace, for: JointOperation.update().of(call)) { run in
+                    let isNew = run.request.requestID.isExactly(start.requestID)
+                    awaitBoth(call, start, update, of: taker, runID: run.state.runID, isNew: isNew, by: end)
+                }
+            default: return
             }
-            awaitBoth(call, start, update, of: run, runID: runID, isNew: isNew, by: end)
         }
     }
 
@@ -238,6 +244,7 @@ struct UpdateCalls: NamespaceService {
         // A call starts one run at most: two calls must not terminate each other's runs in turn.
         awaitUpdate(update.updateID, of: run, until: update.wantedStage, by: end, mayStart: !isNew, updating) {
             run, stage, outcome in
+            willAnswer(call, about: update.updateID, of: run, stage)
             let started = Temporal.StartWorkflowExecutionResponse(
                 runID: runID, started: isNew, status: isNew ? .running : run.shownStatus,
                 firstExecutionRunID: run.state.firstRunID, link: start.link(to: runID, run, in: namespace))
@@ -308,5 +315,12 @@ extension Temporal.StartWorkflowExecutionRequest {
         if requestEagerExecution { return "RequestEagerExecution is not supported." }
         return workflowStartDelay.milliseconds > 0
             ? "WorkflowStartDelay is not supported." : Validation.start(self, limits)
+    }
+}
+
+extension String {
+    /// Whether it has the form of RFC 9562, section 4.
+    fileprivate var isUUID: Bool {
+        utf8.count == 36 && enumerated().allSatisfy { [8, 13, 18, 23].contains($0) ? $1 == "-" : $1.isHexDigit }
     }
 }

@@ -48,11 +48,11 @@ extension WorkflowService {
     /// Proposes a command for the run. If the run has continued before the command is applied, `again` gets the newest run.
     package func propose(
         _ command: ExecutionCommand, to run: Execution, _ call: any ServiceCall, again: @escaping (Execution) -> Void,
-        applied: @escaping () -> Void
+        applied: @escaping (ExecutionResult) -> Void
     ) {
         dispatcher.propose(command, in: namespace, by: call.principal) { result in
             guard run.isSwiftWorkflow, case .success(.refused(.notFound(let reason))) = result else {
-                if call.succeeded(result) != nil { applied() }
+                if let result = call.succeeded(result) { applied(result) }
                 return
             }
             runs.find(.index(run.id.index), in: namespace, for: call) { ended in

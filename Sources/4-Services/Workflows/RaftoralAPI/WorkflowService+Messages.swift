@@ -15,7 +15,7 @@ extension WorkflowService {
             let signal = Temporal.SignalWorkflowExecutionRequest(
                 workflowExecution: run.execution, signalName: request.name, input: run.arguments(request.value),
                 identity: "raftoral", requestID: request.requestID)
-            propose(.signal(request: signal), to: run, call, again: send) {
+            propose(.signal(request: signal), to: run, call, again: send) { _ in
                 call.respond(SignalWorkflowResponse())
             }
         }

@@ -8,7 +8,7 @@ final class RunDeadlines {
     /// After the pause of a split, workers have this long for the heartbeats and results that it has held up.
     private static let thawGraceMilliseconds: UInt64 = 500
 
-    private(set) var lastFreeze = LastFreeze()
+    private var lastFreeze = LastFreeze()
     private let group: any Group
     private let machine: EngineMachine
     private let runs: Runs

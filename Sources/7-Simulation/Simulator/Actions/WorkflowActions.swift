@@ -70,7 +70,6 @@ extension Action {
         client("update", .updates, weight: 12, [.id, target, .order]) { clients, step in
             let (run, calls) = (clients.execution(step), [clients.call(.update, step)])
             guard step[1] != "raftoral" else {
-                calls[0].isResentByNodes = clients.outside.hasGroups
                 let request = UpdateWorkflowRequest(
                     workflowID: run.workflowID, name: "order",
                     input: .init(data: Array("- \(step.rest(from: 2))".utf8)),
@@ -80,6 +79,7 @@ extension Action {
                 }
                 return
             }
+            calls[0].hasChosenID = step.choosesUpdateID
             await clients.write(updateRequest(run, step), step, noting: calls) { clients.isFinal($0, step, calls[0]) }
         },
         client("updateWithStart", .updates, weight: 6, [.startedID, option, .order]) { clients, step in
@@ -90,6 +90,7 @@ extension Action {
                 namespace: defaultNamespace,
                 operations: [.init(operation: .startWorkflow(start)), .init(operation: .updateWorkflow(update))])
             let call = clients.call(.update, step)
+            call.hasChosenID = step.choosesUpdateID
             await clients.write(request, step, noting: [call]) { answer in
                 guard case .updateWorkflow(let update)? = answer.responses.last?.response else { return true }
                 return clients.isFinal(update, step, call)
@@ -155,7 +156,7 @@ extension Action {
         let input = Temporal.Input(name: "order", args: Temporal.payloads(text: "- \(step.rest(from: 2))"))
         return .init(
             namespace: defaultNamespace, workflowExecution: run, waitPolicy: .init(lifecycleStage: .completed),
-            request: .init(meta: .init(updateID: step.tag), input: input.encoded()))
+            request: .init(meta: .init(updateID: step.updateID), input: input.encoded()))
     }
 }
 
@@ -183,7 +184,7 @@ extension Clients {
     {
         switch (try? Temporal.Outcome(decoding: answer.outcome))?.value {
         case .failure: call.mustAct = false
-        case .success(let result) where Temporal.text(of: result) != step.tag:
+        case .success(let result) where Temporal.text(of: result) != step.updateID:
             auditor.report(
                 .resultsAreTrue, "update \(step.tag) of \(step[0]) has the result '\(Temporal.text(of: result))'")
         default: break
@@ -194,4 +195,10 @@ extension Clients {
     fileprivate func startRequest(_ step: Plan.Step, orders: String) -> Temporal.StartWorkflowExecutionRequest {
         .init(ordered: workflowID(step), tag: step.tag, orders: orders, option: step[1])
     }
+}
+
+extension Plan.Step {
+    /// Most programs leave the id to their SDK.
+    fileprivate var choosesUpdateID: Bool { number % 3 == 0 }
+    fileprivate var updateID: String { choosesUpdateID ? tag : Effect.uuid(of: tag) }
 }

@@ -37,16 +37,6 @@ struct ExpectedFailure: Sendable {
                 """
         ) { $0.hasGroups && $0.has("child") },
         .init(
-            name: "an update that is sent again acts in the next run", issue: 72, rules: [.updatesActOnce],
-            plan: """
-                nodes 1 shards 1 archive false
-                1 0 start a retries refuse idle
-                2 500 split halving toTheEnd
-                3 500 freezeWorkers 300
-                4 505 update a current fail
-                """
-        ) { $0.interruptsCalls },
-        .init(
             name: "no worker starts while the home is down", issue: 72, rules: stall,
             plan: """
                 nodes 1 shards 2 archive false
@@ -190,20 +180,6 @@ struct ExpectedFailure: Sendable {
                 """
         ) { $0.has("takeAddress") },
     ]
-}
-
-extension Plan {
-    /// Whether a call may end without its outcome, so that its caller sends it again.
-    fileprivate var interruptsCalls: Bool {
-        let troubles: [Feature] = [
-            .splits, .faults, .proposalFaults, .distances, .lastingFaults, .workerFaults, .backups, .promotions, .moves,
-            .exports,
-            .limits,
-        ]
-        // An update waits for a first task that these delay, until its caller's deadline.
-        return steps.contains { $0.action.map { troubles.contains($0.feature) } == true }
-            || has("pause")
-    }
 }
 
 extension Finding {

@@ -82,6 +82,8 @@ typedef struct Raftoral__Engine__DeleteExecution Raftoral__Engine__DeleteExecuti
 typedef struct Raftoral__Engine__ParkFunction Raftoral__Engine__ParkFunction;
 typedef struct Raftoral__Engine__ReportTrouble Raftoral__Engine__ReportTrouble;
 typedef struct Raftoral__Engine__ListPosition Raftoral__Engine__ListPosition;
+typedef struct Raftoral__Engine__ForgetUpdate Raftoral__Engine__ForgetUpdate;
+typedef struct Raftoral__Engine__EarlierUpdate Raftoral__Engine__EarlierUpdate;
 typedef struct Raftoral__Engine__UpdateExecution Raftoral__Engine__UpdateExecution;
 typedef struct Raftoral__Engine__ResetExecution Raftoral__Engine__ResetExecution;
 typedef struct Raftoral__Engine__ResetExecution__LastChildRunsEntry Raftoral__Engine__ResetExecution__LastChildRunsEntry;
@@ -288,7 +290,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DISCARD_RUN = 186,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DROP_STRAYS = 300,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_SPLIT = 210,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_SPLIT = 211
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_SPLIT = 211,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_FORGET_UPDATE = 400
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -558,6 +561,10 @@ struct  Raftoral__Engine__ExecutionCommand
      * likewise
      */
     Raftoral__Engine__EndSplit *end_split;
+    /*
+     * from protocol level 9 on
+     */
+    Raftoral__Engine__ForgetUpdate *forget_update;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -1896,6 +1903,42 @@ struct  Raftoral__Engine__ListPosition
     , 0, 0, 0, 0 }
 
 
+/*
+ * The caller has heard what became of an update. So its id is free for another update in the next run.
+ */
+struct  Raftoral__Engine__ForgetUpdate
+{
+  ProtobufCMessage base;
+  char *workflow_id;
+  char *update_id;
+  /*
+   * that has taken the update
+   */
+  uint64_t run;
+};
+#define RAFTORAL__ENGINE__FORGET_UPDATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__forget_update__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * An update that an earlier run of the workflow id has accepted, and whose caller may send it again.
+ */
+struct  Raftoral__Engine__EarlierUpdate
+{
+  ProtobufCMessage base;
+  /*
+   * of its id
+   */
+  uint64_t fingerprint;
+  uint64_t run;
+  int64_t asked_milliseconds;
+};
+#define RAFTORAL__ENGINE__EARLIER_UPDATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__earlier_update__descriptor) \
+    , 0, 0, 0 }
+
+
 struct  Raftoral__Engine__UpdateExecution
 {
   ProtobufCMessage base;
@@ -2732,6 +2775,11 @@ struct  Raftoral__Engine__ExecutionState
   size_t n_late_operations;
   Raftoral__Engine__LateOperation **late_operations;
   /*
+   * the oldest first
+   */
+  size_t n_earlier_updates;
+  Raftoral__Engine__EarlierUpdate **earlier_updates;
+  /*
    * how often entries have changed the run
    */
   int64_t transition_count;
@@ -2755,7 +2803,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -3208,10 +3256,14 @@ struct  Raftoral__Engine__WorkflowUpdate
    * temporal.api.nexus.v1.PropagatedSerializationContext
    */
   ProtobufCBinaryData nexus_context;
+  /*
+   * From protocol level 9 on: when it was last sent, or completed. 0: its caller will not send it again.
+   */
+  int64_t asked_milliseconds;
 };
 #define RAFTORAL__ENGINE__WORKFLOW_UPDATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__workflow_update__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0, 0, 0,NULL, {0,NULL} }
+    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0, 0, 0,NULL, {0,NULL}, 0 }
 
 
 struct  Raftoral__Engine__PendingWorkflowTask
@@ -4287,6 +4339,44 @@ Raftoral__Engine__ListPosition *
                       const uint8_t       *data);
 void   raftoral__engine__list_position__free_unpacked
                      (Raftoral__Engine__ListPosition *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ForgetUpdate methods */
+void   raftoral__engine__forget_update__init
+                     (Raftoral__Engine__ForgetUpdate         *message);
+size_t raftoral__engine__forget_update__get_packed_size
+                     (const Raftoral__Engine__ForgetUpdate   *message);
+size_t raftoral__engine__forget_update__pack
+                     (const Raftoral__Engine__ForgetUpdate   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__forget_update__pack_to_buffer
+                     (const Raftoral__Engine__ForgetUpdate   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ForgetUpdate *
+       raftoral__engine__forget_update__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__forget_update__free_unpacked
+                     (Raftoral__Engine__ForgetUpdate *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__EarlierUpdate methods */
+void   raftoral__engine__earlier_update__init
+                     (Raftoral__Engine__EarlierUpdate         *message);
+size_t raftoral__engine__earlier_update__get_packed_size
+                     (const Raftoral__Engine__EarlierUpdate   *message);
+size_t raftoral__engine__earlier_update__pack
+                     (const Raftoral__Engine__EarlierUpdate   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__earlier_update__pack_to_buffer
+                     (const Raftoral__Engine__EarlierUpdate   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__EarlierUpdate *
+       raftoral__engine__earlier_update__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__earlier_update__free_unpacked
+                     (Raftoral__Engine__EarlierUpdate *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__UpdateExecution methods */
 void   raftoral__engine__update_execution__init
@@ -5535,6 +5625,12 @@ typedef void (*Raftoral__Engine__ReportTrouble_Closure)
 typedef void (*Raftoral__Engine__ListPosition_Closure)
                  (const Raftoral__Engine__ListPosition *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__ForgetUpdate_Closure)
+                 (const Raftoral__Engine__ForgetUpdate *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__EarlierUpdate_Closure)
+                 (const Raftoral__Engine__EarlierUpdate *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__UpdateExecution_Closure)
                  (const Raftoral__Engine__UpdateExecution *message,
                   void *closure_data);
@@ -5776,6 +5872,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__delete_execution__desc
 extern const ProtobufCMessageDescriptor raftoral__engine__park_function__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__report_trouble__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__list_position__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__forget_update__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__earlier_update__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__update_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__last_child_runs_entry__descriptor;

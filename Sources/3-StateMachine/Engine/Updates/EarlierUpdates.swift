@@ -1,0 +1,93 @@
+import RaftoralBase
+import RaftoralEngineMessages
+
+// A caller whose call is interrupted sends its update again, by workflow id. The run that has accepted it may have ended by then. So
+// each run passes its recent updates to the next run of that id. As with Temporal, an id that the caller has chosen is free for the
+// next run once the caller has its answer, which `ForgetUpdate` reports.
+extension UpdatePart {
+    /// How long the later runs of a workflow recognize an update, after it was last sent or has completed.
+    static let rememberedUpdateMillisecondsMax: Int64 = 600_000
+    /// Updates of earlier runs that a run recognizes. The oldest is dropped first.
+    static let earlierUpdateCountMax = 2_000
+
+    func expectRepetition(at index: Int, _ change: borrowing Change) {
+        if change.rules.remembersUpdates { run.state.updates[index].askedMilliseconds = change.now }
+    }
+
+    package func expectsRepetition(of updateID: String, _ rules: Rules) -> Bool {
+        updateIndex(of: updateID, rules).map { all[$0].askedMilliseconds > 0 } ?? false
+    }
+
+    /// Returns nil unless this run or an earlier one has accepted the update and has ended, and its caller may not know that.
+    func endedRun(thatTook updateID: String, _ change: borrowing Change) -> LogIndex? {
+        guard !run.isRunning || !run.state.earlierUpdates.isEmpty else { return nil }
+        if let index = updateIndex(of: updateID, change.rules) {
+            return !run.isRunning && remembered(all[index])?.isRecent(at: change.now) == true ? run.id.index : nil
+        }
+        let fingerprint = Self.fingerprint(of: updateID)
+        guard let earlier = run.state.earlierUpdates.last(where: { $0.fingerprint == fingerprint }),
+            earlier.isRecent(at: change.now)
+        else { return nil }
+        reached("a repeated update finds the earlier run that has taken it")
+        return earlier.run
+    }
+
+    func pass(toNextRun next: inout ExecutionState, _ change: borrowing Change) {
+        let recent = (run.state.earlierUpdates + all.compactMap(remembered)).filter { [now = change.now] in
+            $0.isRecent(at: now)
+        }
+        next.earlierUpdates = recent.suffix(Self.earlierUpdateCountMax)
+    }
+
+    /// The run of a reset stands for the runs that it replaces. It has their updates, or the operator has excluded them.
+    func takeCallers(of replaced: [Execution]) {
+        let indexes = Set(replaced.map(\.id.index))
+        let times = Dictionary(
+            run.state.earlierUpdates.map { ($0.fingerprint, $0.askedMilliseconds) }, uniquingKeysWith: max)
+        let own = all.map { Self.fingerprint(of: $0.updateID) }
+        for (index, fingerprint) in own.enumerated() {
+            if let time = times[fingerprint] { run.state.updates[index].askedMilliseconds = time }
+        }
+        let known = Set(own)
+        run.state.earlierUpdates.removeAll { indexes.contains($0.run) || known.contains($0.fingerprint) }
+    }
+
+    fileprivate func forget(_ updateID: String, takenBy taker: LogIndex, _ rules: Rules) {
+        if taker == run.id.index, let index = updateIndex(of: updateID, rules) {
+            run.state.updates[index].askedMilliseconds = 0
+        }
+        let fingerprint = Self.fingerprint(of: updateID)
+        run.state.earlierUpdates.removeAll { $0.run == taker && $0.fingerprint == fingerprint }
+    }
+
+    private func remembered(_ update: WorkflowUpdate) -> EarlierUpdate? {
+        guard update.acceptedEventID > 0, update.askedMilliseconds > 0 else { return nil }
+        return EarlierUpdate(
+            fingerprint: Self.fingerprint(of: update.updateID), run: run.id.index,
+            askedMilliseconds: update.askedMilliseconds)
+    }
+
+    private static func fingerprint(of updateID: String) -> UInt64 {
+        var hash = StableHash()
+        hash.add(updateID)
+        return hash.mixed
+    }
+}
+
+extension EarlierUpdate {
+    fileprivate func isRecent(at now: Int64) -> Bool {
+        now < askedMilliseconds.saturatingSum(UpdatePart.rememberedUpdateMillisecondsMax)
+    }
+}
+
+extension ExecutionCommand.ForgetUpdate: EngineCommand {
+    static var requiredLevel: UInt32 { Version.guaranteesLevel }
+    var runTarget: Target { .workflow(id: workflowID, runID: "") }
+    var traits: CommandTraits { .passesHolds }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        guard let newest = engine.lookUp(workflowID: workflowID) else { return .done }
+        engine.update(newest, &change) { $0.updates.forget(updateID, takenBy: run, $1.rules) }
+        return .done
+    }
+}

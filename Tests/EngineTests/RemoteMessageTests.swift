@@ -73,10 +73,15 @@ final class RemoteMessageTests: XCTestCase {
         .requestCancelExternalWorkflowExecutionCommandAttributes(.init(workflowID: id, childWorkflowOnly: true))
     }
 
+    private func startChild(_ id: String, _ policy: Temporal.ParentClosePolicy) -> Temporal.Command.Attributes {
+        .startChildWorkflowExecutionCommandAttributes(
+            .init(workflowID: id, workflowType: .init(name: "child"), parentClosePolicy: policy))
+    }
+
     private let wholeChild = ["childWorkflowExecutionStarted", "childWorkflowExecutionCompleted"]
 
     func test_aChildThatEndsBeforeTheAnswerToItsStartRunsOnceAndReportsInOrder() throws {
-        here.complete(here.take(), .startChild(far))
+        here.complete(here.take(), startChild(far, .abandon))
         receive(try first(in: here), in: there)
         there.complete(there.take(far), .done)
         XCTAssertNil(receive(try first(in: there), in: here))
@@ -132,6 +137,30 @@ final class RemoteMessageTests: XCTestCase {
         XCTAssertNil(here.run.wakeMilliseconds)
     }
 
+    func test_onlyItsParentGivesAChildItsFirstTask() throws {
+        here.complete(here.take(), .startChild(far))
+        receive(try first(in: here), in: there)
+        there.apply(.start(.init(request: .init(workflowID: far), signal: .init(signalName: "go"))))
+        there.apply(
+            .update(
+                request: .init(workflowExecution: .init(workflowID: far), request: .init(meta: .init(updateID: "u")))))
+        there.pass(60_000)
+        XCTAssertEqual(events("task", of: far), [])
+        settle()
+        XCTAssertEqual(events("task", of: far), ["workflowTaskScheduled"])
+    }
+
+    func test_theChildrenOfAParentThatHasEndedFirstGetNoTask() {
+        let cancelled = ids(of: there)[1]
+        here.complete(here.take(), .startChild(far), startChild(cancelled, .requestCancel))
+        reset(to: addResetPoint())
+        here.terminate()
+        settle()
+        for id in [far, cancelled] {
+            XCTAssertEqual(there.events(id), ["workflowExecutionStarted", "workflowExecutionTerminated"])
+        }
+    }
+
     func test_aLateCopyIsRefusedOnceItsAnswerIsForgotten() throws {
         there.start(far)
         here.complete(here.take(), .signal(to: far))
@@ -151,7 +180,7 @@ final class RemoteMessageTests: XCTestCase {
     }
 
     func test_aMessageWaitsWhileTooManyAnswersAreStored() throws {
-        here.complete(here.take(), .startChild(far))
+        here.complete(here.take(), startChild(far, .abandon))
         for id in 0..<StoredAnswers.storedAnswerCountMax {
             there.machine.answers.restore(StoredAnswer(key: MessageKey(id: Int64(id)), answer: MessageAnswer()))
         }

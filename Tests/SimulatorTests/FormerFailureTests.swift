@@ -12,6 +12,12 @@ final class FormerFailureTests: XCTestCase {
         3 500 freezeWorkers 300
         4 505 update a current fail
         """
+        "a child of an ended parent works": """
+                nodes 1 shards 2 archive false
+                1 0 start d plain refuse idle
+                2 500 signal d current child a terminating idle
+                3 510 terminate d current
+                """,
     ]
 
     func testNoneBreaksARule() throws {

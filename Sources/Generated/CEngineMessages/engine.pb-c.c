@@ -14354,7 +14354,7 @@ const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
   (ProtobufCMessageInit) raftoral__engine__function_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__parent_execution__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__parent_execution__field_descriptors[6] =
 {
   {
     "run",
@@ -14416,18 +14416,32 @@ static const ProtobufCFieldDescriptor raftoral__engine__parent_execution__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_unconfirmed",
+    400,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ParentExecution, is_unconfirmed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__parent_execution__field_indices_by_name[] = {
   2,   /* field[2] = execution */
   1,   /* field[1] = initiated_event_id */
+  5,   /* field[5] = is_unconfirmed */
   3,   /* field[3] = root */
   0,   /* field[0] = run */
   4,   /* field[4] = slots */
 };
-static const ProtobufCIntRange raftoral__engine__parent_execution__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__parent_execution__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 400, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor =
 {
@@ -14437,10 +14451,10 @@ const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor 
   "Raftoral__Engine__ParentExecution",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ParentExecution),
-  5,
+  6,
   raftoral__engine__parent_execution__field_descriptors,
   raftoral__engine__parent_execution__field_indices_by_name,
-  1,  raftoral__engine__parent_execution__number_ranges,
+  2,  raftoral__engine__parent_execution__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__parent_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -14547,7 +14561,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor =
   (ProtobufCMessageInit) raftoral__engine__pending_child__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_descriptors[13] =
+static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_descriptors[14] =
 {
   {
     "initiated_event_id",
@@ -14705,10 +14719,23 @@ static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "child_confirmed",
+    400,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__OutgoingMessage, content_case),
+    offsetof(Raftoral__Engine__OutgoingMessage, child_confirmed),
+    &temporal__api__common__v1__workflow_execution__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__outgoing_message__field_indices_by_name[] = {
   9,   /* field[9] = adoption */
   4,   /* field[4] = cancel */
+  13,   /* field[13] = child_confirmed */
   5,   /* field[5] = child_end */
   10,   /* field[10] = completion */
   7,   /* field[7] = function */
@@ -14721,13 +14748,14 @@ static const unsigned raftoral__engine__outgoing_message__field_indices_by_name[
   2,   /* field[2] = start_child */
   1,   /* field[1] = user_metadata */
 };
-static const ProtobufCIntRange raftoral__engine__outgoing_message__number_ranges[4 + 1] =
+static const ProtobufCIntRange raftoral__engine__outgoing_message__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 3, 1 },
   { 80, 10 },
   { 340, 11 },
-  { 0, 13 }
+  { 400, 13 },
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor =
 {
@@ -14737,10 +14765,10 @@ const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor 
   "Raftoral__Engine__OutgoingMessage",
   "raftoral.engine",
   sizeof(Raftoral__Engine__OutgoingMessage),
-  13,
+  14,
   raftoral__engine__outgoing_message__field_descriptors,
   raftoral__engine__outgoing_message__field_indices_by_name,
-  4,  raftoral__engine__outgoing_message__number_ranges,
+  5,  raftoral__engine__outgoing_message__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__outgoing_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -14808,7 +14836,7 @@ const ProtobufCMessageDescriptor raftoral__engine__message_key__descriptor =
   (ProtobufCMessageInit) raftoral__engine__message_key__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__remote_message__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__engine__remote_message__field_descriptors[11] =
 {
   {
     "key",
@@ -14930,10 +14958,23 @@ static const ProtobufCFieldDescriptor raftoral__engine__remote_message__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_handed_over",
+    401,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteMessage, is_handed_over),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__remote_message__field_indices_by_name[] = {
   9,   /* field[9] = awaited_family */
   4,   /* field[4] = first_run_id */
+  10,   /* field[10] = is_handed_over */
   7,   /* field[7] = is_sender_imported */
   0,   /* field[0] = key */
   1,   /* field[1] = message */
@@ -14947,7 +14988,7 @@ static const ProtobufCIntRange raftoral__engine__remote_message__number_ranges[2
 {
   { 1, 0 },
   { 400, 9 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__remote_message__descriptor =
 {
@@ -14957,7 +14998,7 @@ const ProtobufCMessageDescriptor raftoral__engine__remote_message__descriptor =
   "Raftoral__Engine__RemoteMessage",
   "raftoral.engine",
   sizeof(Raftoral__Engine__RemoteMessage),
-  10,
+  11,
   raftoral__engine__remote_message__field_descriptors,
   raftoral__engine__remote_message__field_indices_by_name,
   2,  raftoral__engine__remote_message__number_ranges,

@@ -4959,12 +4959,14 @@ public struct ParentExecution: ComparedByEncoding {
         @usableFromInline var execution: Temporal.WorkflowExecution
         @usableFromInline var root: Optional<Temporal.WorkflowExecution>
         @usableFromInline var slots: [Slot]
-        init(run: LogIndex, initiatedEventID: Int64, execution: Temporal.WorkflowExecution, root: Temporal.WorkflowExecution?, slots: [Slot]) {
+        @usableFromInline var isUnconfirmed: Bool
+        init(run: LogIndex, initiatedEventID: Int64, execution: Temporal.WorkflowExecution, root: Temporal.WorkflowExecution?, slots: [Slot], isUnconfirmed: Bool) {
             self.run = run
             self.initiatedEventID = initiatedEventID
             self.execution = execution
             self.root = root
             self.slots = slots
+            self.isUnconfirmed = isUnconfirmed
         }
     }
 
@@ -4990,13 +4992,18 @@ public struct ParentExecution: ComparedByEncoding {
         _read { yield _fields.slots }
         _modify { _own(); yield &_fields.slots }
     }
+    /// From protocol level 9 on: it is in another shard, and has not recorded the child's start yet.
+    @inlinable public var isUnconfirmed: Bool {
+        _read { yield _fields.isUnconfirmed }
+        _modify { _own(); yield &_fields.isUnconfirmed }
+    }
 
-    public init(run: LogIndex = 0, initiatedEventID: Int64 = 0, execution: Temporal.WorkflowExecution, root: Temporal.WorkflowExecution? = nil, slots: [Slot] = []) {
-        _fields = Fields(run: run, initiatedEventID: initiatedEventID, execution: execution, root: root, slots: slots)
+    public init(run: LogIndex = 0, initiatedEventID: Int64 = 0, execution: Temporal.WorkflowExecution, root: Temporal.WorkflowExecution? = nil, slots: [Slot] = [], isUnconfirmed: Bool = false) {
+        _fields = Fields(run: run, initiatedEventID: initiatedEventID, execution: execution, root: root, slots: slots, isUnconfirmed: isUnconfirmed)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(run: _fields.run, initiatedEventID: _fields.initiatedEventID, execution: _fields.execution, root: _fields.root, slots: _fields.slots) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(run: _fields.run, initiatedEventID: _fields.initiatedEventID, execution: _fields.execution, root: _fields.root, slots: _fields.slots, isUnconfirmed: _fields.isUnconfirmed) }
 }
 
 extension ParentExecution: ProtobufMessage {
@@ -5018,11 +5025,13 @@ extension ParentExecution: ProtobufMessage {
             initiatedEventID: raw.pointee.initiated_event_id,
             execution: try FieldReader.messageOrBlank(raw.pointee.execution),
             root: try FieldReader.message(raw.pointee.root),
-            slots: try FieldReader.list(raw.pointee.n_slots, raw.pointee.slots) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ParentExecution.slots") })
+            slots: try FieldReader.list(raw.pointee.n_slots, raw.pointee.slots) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ParentExecution.slots") },
+            isUnconfirmed: raw.pointee.is_unconfirmed != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isUnconfirmed { writer.varint(400, self.isUnconfirmed ? 1 : 0) }
         for element in self.slots.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
         if let value = self.root { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
         do { let mark = writer.count; self.execution.write(to: &writer); writer.header(3, since: mark) }
@@ -5113,6 +5122,8 @@ extension OutgoingMessage {
         case completion(OperationCompletion)
         case scheduleOrder(ScheduleOrder)
         case scheduleReport(ScheduleReport)
+        /// The first run of a child whose start is recorded.
+        case childConfirmed(Temporal.WorkflowExecution)
     }
 }
 
@@ -5140,6 +5151,7 @@ extension OutgoingMessage: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.content {
+        case .childConfirmed(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(400, since: mark) }
         case .scheduleReport(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(341, since: mark) }
         case .scheduleOrder(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(340, since: mark) }
         case .completion(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(80, since: mark) }
@@ -5174,6 +5186,7 @@ extension OutgoingMessage.Content {
         case 80: .completion(try FieldReader.present(raw.pointee.completion, "raftoral.engine.OutgoingMessage.completion"))
         case 340: .scheduleOrder(try FieldReader.present(raw.pointee.schedule_order, "raftoral.engine.OutgoingMessage.schedule_order"))
         case 341: .scheduleReport(try FieldReader.present(raw.pointee.schedule_report, "raftoral.engine.OutgoingMessage.schedule_report"))
+        case 400: .childConfirmed(try FieldReader.present(raw.pointee.child_confirmed, "raftoral.engine.OutgoingMessage.child_confirmed"))
         default: nil
         }
     }
@@ -5233,7 +5246,8 @@ public struct RemoteMessage: ComparedByEncoding {
         @usableFromInline var isSenderImported: Bool
         @usableFromInline var onlyFindsChild: Bool
         @usableFromInline var awaitedFamily: Optional<AwaitedFamily>
-        init(key: MessageKey, message: OutgoingMessage, receiverID: String, sender: ParentExecution, firstRunID: String, priority: [UInt8], versioning: RunVersioning?, isSenderImported: Bool, onlyFindsChild: Bool, awaitedFamily: AwaitedFamily?) {
+        @usableFromInline var isHandedOver: Bool
+        init(key: MessageKey, message: OutgoingMessage, receiverID: String, sender: ParentExecution, firstRunID: String, priority: [UInt8], versioning: RunVersioning?, isSenderImported: Bool, onlyFindsChild: Bool, awaitedFamily: AwaitedFamily?, isHandedOver: Bool) {
             self.key = key
             self.message = message
             self.receiverID = receiverID
@@ -5244,6 +5258,7 @@ public struct RemoteMessage: ComparedByEncoding {
             self.isSenderImported = isSenderImported
             self.onlyFindsChild = onlyFindsChild
             self.awaitedFamily = awaitedFamily
+            self.isHandedOver = isHandedOver
         }
     }
 
@@ -5296,13 +5311,19 @@ public struct RemoteMessage: ComparedByEncoding {
         _read { yield _fields.awaitedFamily }
         _modify { _own(); yield &_fields.awaitedFamily }
     }
+    /// From protocol level 9 on.
+    /// the run of a reset has a copy of this start, and confirms or ends the child.
+    @inlinable public var isHandedOver: Bool {
+        _read { yield _fields.isHandedOver }
+        _modify { _own(); yield &_fields.isHandedOver }
+    }
 
-    public init(key: MessageKey, message: OutgoingMessage, receiverID: String = "", sender: ParentExecution, firstRunID: String = "", priority: [UInt8] = [], versioning: RunVersioning? = nil, isSenderImported: Bool = false, onlyFindsChild: Bool = false, awaitedFamily: AwaitedFamily? = nil) {
-        _fields = Fields(key: key, message: message, receiverID: receiverID, sender: sender, firstRunID: firstRunID, priority: priority, versioning: versioning, isSenderImported: isSenderImported, onlyFindsChild: onlyFindsChild, awaitedFamily: awaitedFamily)
+    public init(key: MessageKey, message: OutgoingMessage, receiverID: String = "", sender: ParentExecution, firstRunID: String = "", priority: [UInt8] = [], versioning: RunVersioning? = nil, isSenderImported: Bool = false, onlyFindsChild: Bool = false, awaitedFamily: AwaitedFamily? = nil, isHandedOver: Bool = false) {
+        _fields = Fields(key: key, message: message, receiverID: receiverID, sender: sender, firstRunID: firstRunID, priority: priority, versioning: versioning, isSenderImported: isSenderImported, onlyFindsChild: onlyFindsChild, awaitedFamily: awaitedFamily, isHandedOver: isHandedOver)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(key: _fields.key, message: _fields.message, receiverID: _fields.receiverID, sender: _fields.sender, firstRunID: _fields.firstRunID, priority: _fields.priority, versioning: _fields.versioning, isSenderImported: _fields.isSenderImported, onlyFindsChild: _fields.onlyFindsChild, awaitedFamily: _fields.awaitedFamily) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(key: _fields.key, message: _fields.message, receiverID: _fields.receiverID, sender: _fields.sender, firstRunID: _fields.firstRunID, priority: _fields.priority, versioning: _fields.versioning, isSenderImported: _fields.isSenderImported, onlyFindsChild: _fields.onlyFindsChild, awaitedFamily: _fields.awaitedFamily, isHandedOver: _fields.isHandedOver) }
 }
 
 extension RemoteMessage: ProtobufMessage {
@@ -5329,11 +5350,13 @@ extension RemoteMessage: ProtobufMessage {
             versioning: try FieldReader.message(raw.pointee.versioning),
             isSenderImported: raw.pointee.is_sender_imported != 0,
             onlyFindsChild: raw.pointee.only_finds_child != 0,
-            awaitedFamily: try FieldReader.message(raw.pointee.awaited_family))
+            awaitedFamily: try FieldReader.message(raw.pointee.awaited_family),
+            isHandedOver: raw.pointee.is_handed_over != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isHandedOver { writer.varint(401, self.isHandedOver ? 1 : 0) }
         if let value = self.awaitedFamily { do { let mark = writer.count; value.write(to: &writer); writer.header(400, since: mark) } }
         if self.onlyFindsChild { writer.varint(9, self.onlyFindsChild ? 1 : 0) }
         if self.isSenderImported { writer.varint(8, self.isSenderImported ? 1 : 0) }

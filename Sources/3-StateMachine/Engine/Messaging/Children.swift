@@ -106,21 +106,6 @@ package struct ChildPart: RunPart {
         run.record(child.startedEvent(runID: runID, initiatedID, in: run.namespaceName), &change)
     }
 
-    /// Another shard has answered the start. The parent may have been reset or have ended meanwhile.
-    /// - Parameter runID: empty if the start has failed.
-    func didAnswer(
-        _ child: Temporal.StartChildWorkflowExecutionCommandAttributes, _ initiatedID: Int64, runID: String,
-        _ change: borrowing Change
-    ) {
-        run.outbox.completeAdoptions(ofChild: initiatedID, runID: runID)
-        guard !run.isRunning, !runID.isEmpty, child.parentClosePolicy != .abandon,
-            !change.injectedBugs.missesLateChildren
-        else { return }
-        reached("a child in another shard starts after its parent's end")
-        let execution = Temporal.WorkflowExecution(workflowID: child.workflowID, runID: runID)
-        run.outbox.send(.parentClosed(.init(child: execution, policy: child.parentClosePolicy)))
-    }
-
     /// The child has begun on the source of an import.
     func didFind(
         _ runID: String, _ child: Temporal.StartChildWorkflowExecutionCommandAttributes, _ initiatedID: Int64,
@@ -222,14 +207,16 @@ package struct ChildPart: RunPart {
         }
     }
 
-    /// `Resets.adopt` tells the children, because that changes other runs.
-    func pass(toReset _: ResetRun, _: borrowing Change) {}
+    /// `Resets.adopt` tells the children, because that changes other runs. No parent would confirm the new run.
+    func pass(toReset next: ResetRun, _: borrowing Change) { next.state.parent?.isUnconfirmed = false }
     /// The parent close policies apply at the end of each run.
     func pass(toSuccessor _: Successor, _: borrowing Change) {}
-    func obstacle(to _: Move) -> Move.Obstacle? { nil }
+    func obstacle(to _: Move) -> Move.Obstacle? { run.awaitsParent ? .unansweredMessage : nil }
 
     var invariants: KeyValuePairs<String, Bool> {
         [
+            "an unconfirmed child has had no task": !run.awaitsParent
+                || run.state.firstTaskMilliseconds > 0 && run.workflowTask.phase == .idle,
             "an ended run awaits no child": run.isRunning || open.isEmpty,
             "each child has its own event": run.hasEach(open.map(\.initiatedEventID)),
             "a started child has a run id": open.allSatisfy { $0.startedEventID == 0 || !$0.execution.runID.isEmpty },

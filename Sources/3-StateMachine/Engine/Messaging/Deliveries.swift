@@ -93,7 +93,7 @@ package struct Deliveries {
         case .completion(let completion): deliver(completion, from: sender, &change)
         case .loan(let loan): deliver(loan, from: sender, &change)
         case .adoption(let adoption): engine.resets.deliver(adoption, from: sender, &change)
-        case .scheduleOrder, .scheduleReport, nil: return
+        case .scheduleOrder, .scheduleReport, .childConfirmed, nil: return
         }
     }
 
@@ -151,7 +151,7 @@ package struct Deliveries {
             reached("a parent close policy finds its child ended or taken over")
             return
         }
-        if closed.policy == .requestCancel {
+        if closed.policy == .requestCancel, !child.awaitsParent {
             engine.update(child, &change) {
                 $0.requestCancel(.init(identity: ExecutionMachine.identity), &$1, from: parent.execution)
             }
@@ -164,7 +164,7 @@ package struct Deliveries {
     private func isKnown(_ namespace: String) -> Bool { namespace.isEmpty || namespace.isExactly(engine.scope.name) }
 
     /// The run that continues with the chain in which `execution` is.
-    private func current(_ execution: Temporal.WorkflowExecution?) -> Execution? {
+    func current(_ execution: Temporal.WorkflowExecution?) -> Execution? {
         guard let execution, let newest = engine.lookUp(workflowID: execution.workflowID) else { return nil }
         if execution.runID.isEmpty || newest.state.firstRunID == execution.runID { return newest }
         return engine.lookUp(workflowID: execution.workflowID, runID: execution.runID)

@@ -131,7 +131,7 @@ package struct OutboxPart: RunPart {
         case .signal(let signal): names(signal.execution)
         case .cancel(let cancel): names(cancel.execution)
         case .childEnd(let end): [.index(end.run)]
-        case .scheduleOrder, .scheduleReport: []
+        case .scheduleOrder, .scheduleReport, .childConfirmed: []
         case .parentClosed(let closed): names(closed.child)
         case .loan(let loan):
             names(.init(workflowID: loan.workflowID))
@@ -206,7 +206,7 @@ extension OutgoingMessage {
         case .scheduleOrder(let order): order.command.count
         case .scheduleReport(let report): report.outcome.map { $0.result.count + $0.failure.count } ?? 0
         case .completion(let completion): completion.outcome?.content.count ?? 0
-        case .cancel, .parentClosed, .loan, .adoption, nil: 0
+        case .cancel, .parentClosed, .childConfirmed, .loan, .adoption, nil: 0
         }
     }
 }

@@ -2,4 +2,7 @@
 extension Rules {
     /// An update that is sent again finds the run that has accepted it. Before: it acted again in the next run of its workflow id.
     package var remembersUpdates: Bool { isLevel9 }
+
+    /// A child in another shard gets its first task when its parent has recorded its start. Before: at once, also after the parent's end.
+    var confirmsChildren: Bool { isLevel9 }
 }

@@ -9,7 +9,7 @@ extension Execution {
 
     private var nextDeadline: Int64 {
         var next = state.expiresMilliseconds > 0 ? state.expiresMilliseconds : .max
-        if state.firstTaskMilliseconds > 0, workflowTask.phase == .idle, !waitsForLimit, !isPaused {
+        if state.firstTaskMilliseconds > 0, workflowTask.phase == .idle, !waitsForLimit, !isPaused, !awaitsParent {
             next = min(next, state.firstTaskMilliseconds)
         }
         return reduceParts(next, Parts.Deadline())

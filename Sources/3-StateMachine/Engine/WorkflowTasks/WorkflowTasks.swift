@@ -66,7 +66,7 @@ package struct WorkflowTaskPart: RunPart {
         // An update gets a task before the run's time has come. The delay continues if the worker rejects it.
         let isEarly = change.now < run.state.firstTaskMilliseconds
         if isEarly, !change.rules.discardsTasksSafely || !run.updates.areWaiting { return }
-        if run.state.firstTaskMilliseconds > 0, !run.slot.take(isEarly: isEarly, change) { return }
+        if run.state.firstTaskMilliseconds > 0, run.awaitsParent || !run.slot.take(isEarly: isEarly, change) { return }
         if run.isSwiftWorkflow { return run.swift.begin() }
         if !isEarly { run.state.firstTaskMilliseconds = 0 }
         let isSpeculative = isSpeculative || isEarly

@@ -169,7 +169,7 @@ final class ExportPage {
         // An import derives the end of a child from its history, and no other message of an ended run.
         let losesMessage = run.state.undeliveredMessages.contains {
             switch $0.content {
-            case .signal, .cancel, .parentClosed: scope == .families && !run.isRunning
+            case .signal, .cancel, .parentClosed, .childConfirmed: scope == .families && !run.isRunning
             case .startChild: scope == .families && !run.isRunning && run.state.hasRemoteMessages
             default: false
             }

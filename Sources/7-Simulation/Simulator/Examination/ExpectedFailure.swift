@@ -28,15 +28,6 @@ struct ExpectedFailure: Sendable {
                 """
         ) { $0.hasGroups && $0.has("cutLink") },
         .init(
-            name: "a child of an ended parent works", issue: 72, rules: [.orphansRest],
-            plan: """
-                nodes 1 shards 2 archive false
-                1 0 start d plain refuse idle
-                2 500 signal d current child a terminating idle
-                3 510 terminate d current
-                """
-        ) { $0.hasGroups && $0.has("child") },
-        .init(
             name: "no worker starts while the home is down", issue: 72, rules: stall,
             plan: """
                 nodes 1 shards 2 archive false

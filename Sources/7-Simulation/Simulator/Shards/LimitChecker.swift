@@ -27,7 +27,7 @@ final class LimitChecker {
             let request = run.request
             // The workloads with limits keep the activities of a run in its own queue.
             let counts: [(Subject, Int)] = [
-                (.runs(type: request.workflowType.name), run.waitsForLimit ? 0 : 1),
+                (.runs(type: request.workflowType.name), run.waitsForLimit || run.awaitsParent ? 0 : 1),
                 (.activities(queue: request.taskQueue.name), run.activities.open.count(where: \.isStarted)),
                 (.quota(namespace: run.namespaceName), 1),
             ]

@@ -2927,10 +2927,14 @@ struct  Raftoral__Engine__ParentExecution
    */
   size_t n_slots;
   Raftoral__Engine__Slot **slots;
+  /*
+   * from protocol level 9 on: it is in another shard, and has not recorded the child's start yet
+   */
+  protobuf_c_boolean is_unconfirmed;
 };
 #define RAFTORAL__ENGINE__PARENT_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__parent_execution__descriptor) \
-    , 0, 0, NULL, NULL, 0,NULL }
+    , 0, 0, NULL, NULL, 0,NULL, 0 }
 
 
 struct  Raftoral__Engine__PendingChild
@@ -2965,7 +2969,8 @@ typedef enum {
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_ADOPTION = 11,
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_COMPLETION = 80,
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_SCHEDULE_ORDER = 340,
-  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_SCHEDULE_REPORT = 341
+  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_SCHEDULE_REPORT = 341,
+  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_CHILD_CONFIRMED = 400
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT__CASE)
 } Raftoral__Engine__OutgoingMessage__ContentCase;
 
@@ -2993,6 +2998,10 @@ struct  Raftoral__Engine__OutgoingMessage
     Raftoral__Engine__OperationCompletion *completion;
     Raftoral__Engine__ScheduleOrder *schedule_order;
     Raftoral__Engine__ScheduleReport *schedule_report;
+    /*
+     * the first run of a child whose start is recorded
+     */
+    Temporal__Api__Common__V1__WorkflowExecution *child_confirmed;
   };
 };
 #define RAFTORAL__ENGINE__OUTGOING_MESSAGE__INIT \
@@ -3055,10 +3064,17 @@ struct  Raftoral__Engine__RemoteMessage
    * For a signal, from protocol level 9 on.
    */
   Raftoral__Engine__AwaitedFamily *awaited_family;
+  /*
+   * From protocol level 9 on.
+   */
+  /*
+   * the run of a reset has a copy of this start, and confirms or ends the child
+   */
+  protobuf_c_boolean is_handed_over;
 };
 #define RAFTORAL__ENGINE__REMOTE_MESSAGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__remote_message__descriptor) \
-    , NULL, NULL, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, 0, 0, NULL }
+    , NULL, NULL, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, 0, 0, NULL, 0 }
 
 
 /*

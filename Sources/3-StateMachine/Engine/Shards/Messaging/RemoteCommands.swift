@@ -16,8 +16,9 @@ extension ExecutionCommand.ReceiveMessage: EngineCommand {
 
     var expectedTasks: ExpectedTasks {
         switch remote.message.content {
-        case .startChild(let child): .firstTask(.workflow, id: child.workflowID, queue: child.taskQueue.name)
-        case .signal, .cancel, .childEnd: .workflowTask(of: .init(workflowID: remote.receiverID))
+        case .startChild(let child) where !remote.sender.isUnconfirmed:
+            .firstTask(.workflow, id: child.workflowID, queue: child.taskQueue.name)
+        case .signal, .cancel, .childEnd, .childConfirmed: .workflowTask(of: .init(workflowID: remote.receiverID))
         default: .none
         }
     }

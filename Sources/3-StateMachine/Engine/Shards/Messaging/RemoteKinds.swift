@@ -20,6 +20,7 @@ extension OutboxPart {
         case .childEnd(let end):
             run.children.isLoss(end) ? nil : run.state.parent.map { .workflow($0.execution.workflowID) }
         case .parentClosed(let closed): .workflow(closed.child.workflowID)
+        case .childConfirmed(let child): .workflow(child.workflowID)
         case .scheduleOrder(let order): .workflow(order.workflowID)
         case .scheduleReport: .hash(0)
         case .adoption(let adoption): .workflow(adoption.child.execution.workflowID)
@@ -38,6 +39,7 @@ extension RemoteMessage {
         case .cancel(let cancel): name(cancel.runID)
         case .childEnd(let end): [.index(end.run)]
         case .parentClosed(let closed): name(closed.child.runID)
+        case .childConfirmed(let child): name(child.runID)
         case .adoption(let adoption): name(adoption.runID)
         case .loan(let loan) where loan.step == .repay: [.index(loan.run)]
         default: []
@@ -56,6 +58,7 @@ extension Deliveries {
         case .cancel(let cancel): return deliver(cancel, from: remote.sender, &change)
         case .childEnd(let end): return deliver(end, remote, &change)
         case .parentClosed(let closed): deliver(closed, from: remote.sender, &change)
+        case .childConfirmed(let child): confirm(child, &change)
         case .scheduleOrder(let order):
             return obey(order, owner: remote.message.function, &change).map { MessageAnswer(outcome: .done, order: $0) }
         case .scheduleReport(let report):
@@ -82,7 +85,7 @@ extension Deliveries {
         switch remote.message.content {
         case .startChild(let child):
             engine.update(sender, &change) {
-                $0.children.didAnswer(child, remote.message.initiatedEventID, runID: answer.runID, $1)
+                $0.outbox.conclude(start: remote, of: child, at: place, runID: answer.runID, &$1)
             }
             report(answer, to: remote.message, of: sender, &change)
         case .loan(let loan): conclude(loan, of: sender, answer, &change)

@@ -58,12 +58,25 @@ extension OutboxPart {
             remote.message.content = .loan(loan)
         }
         guard case .startChild(let child)? = message.content else { return remote }
+        remote.sender.isUnconfirmed = change.rules.confirmsChildren && child.parentClosePolicy != .abandon
         remote.isSenderImported = run.hold.isImported
         remote.onlyFindsChild = !run.isRunning && child.parentClosePolicy != .abandon
         remote.priority = run.request.priority
         remote.versioning = run.version.inheritedVersioning(
             forRunOn: child.taskQueue.name, withOneTime: change.rules.inheritsOneTimeOverrides)
         return remote.onlyFindsChild && !remote.isSenderImported ? nil : remote
+    }
+
+    /// A further message for the receiver of the answered one, ahead of those that wait.
+    func insertRemote(
+        _ content: OutgoingMessage.Content, after answered: RemoteMessage, at place: Int, _ change: inout Change
+    ) {
+        var next = RemoteMessage(
+            key: answered.key, message: .init(content: content), receiverID: answered.receiverID,
+            sender: answered.sender)
+        next.key.id = change.makeMessageID()
+        run.state.remoteOutbox.insert(next, at: place)
+        run.outboxMemory.byteCount += next.message.byteCount
     }
 
     func removeRemote(at place: Int) {
@@ -93,12 +106,17 @@ extension OutboxPart {
             reached("a reset inherits a child's start that is in another shard")
             child.parentClosePolicy = policies[inherited.message.initiatedEventID] ?? child.parentClosePolicy
             start.message.content = .startChild(child)
+            start.isHandedOver = false
             return start
         }
         let inherited = Set(next.remoteOutbox.map(\.message.initiatedEventID))
         next.outbox.removeAll { inherited.contains($0.initiatedEventID) }
         // This run collects the same answers, so that a second reset of it repeats nothing. The children are no longer its own.
         abandonRemoteStarts(inherited.subtracting([0]))
+        for place in remote.indices
+        where remote[place].sender.isUnconfirmed && inherited.contains(remote[place].message.initiatedEventID) {
+            run.state.remoteOutbox[place].isHandedOver = true
+        }
     }
 
     func abandonRemoteStarts(_ eventIDs: Set<Int64>) {

@@ -45,13 +45,8 @@ extension OutboxPart {
         else { return }
         reached("a successor ends a child that starts after its parent's end")
         let closed = ParentClosed(child: .init(workflowID: child.workflowID, runID: answer.runID), policy: .terminate)
-        var next = RemoteMessage(
-            key: echo.key, message: .init(content: .parentClosed(closed)), receiverID: echo.receiverID,
-            sender: echo.sender)
-        next.key.id = change.makeMessageID()
         let last = remote[place...].lastIndex { $0.sender.run == echo.sender.run }
-        run.state.remoteOutbox.insert(next, at: last.map { $0 + 1 } ?? place)
-        run.outboxMemory.byteCount += next.message.byteCount
+        insertRemote(.parentClosed(closed), after: echo, at: last.map { $0 + 1 } ?? place, &change)
     }
 }
 

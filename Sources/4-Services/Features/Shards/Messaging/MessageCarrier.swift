@@ -20,7 +20,7 @@ import RaftoralWorkflows
 /// What may happen between the two entries (Tests/Models/shard_messages.pml):
 ///
 /// - the child ends: its end waits for the answers to its start and its cancellation.
-/// - the parent ends: the answer queues the parent close policy. The run keeps the event, so that a reset does not
+/// - the parent ends: the answer ends the child, which has had no task. The run keeps the event, so that a reset does not
 ///   repeat the message.
 /// - the sender gets a successor: that repeats the message under the same id, ahead of its own ones. Beyond a bound, or
 ///   behind an adoption, it does not.

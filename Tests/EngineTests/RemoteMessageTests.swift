@@ -8,11 +8,14 @@ import XCTest
 /// Two shards of one namespace. The tests carry the messages, so that they can repeat and delay them.
 final class RemoteMessageTests: XCTestCase {
     /// This shard has the workflow `w`, and the other one has `far`.
-    private let here = Bench()
-    private let there = Bench()
+    private var here = Bench()
+    private var there = Bench()
     private var far: String { ids(of: there)[0] }
 
-    override func setUp() {
+    override func setUp() { begin(atLevel: Version.protocolLevel) }
+
+    private func begin(atLevel level: UInt32) {
+        (here, there) = (Bench(level: level), Bench(level: level))
         let hash = StableHash.workflow("w", in: defaultNamespace)
         for range in HashRange.parts(2) {
             (range.contains(hash) ? here : there).machine.namespaces.standard.record.hashRange = range
@@ -38,8 +41,9 @@ final class RemoteMessageTests: XCTestCase {
 
     /// Each message and each answer arrives twice.
     private func settle(line: UInt = #line) {
-        for _ in 0..<8 {
+        for _ in 0..<16 {
             for (from, to) in [(there, here), (here, there)] {
+                from.pass(0)
                 for (run, remote) in open(in: from) {
                     guard let answer = receive(remote, in: to) else { continue }
                     XCTAssertEqual(receive(remote, in: to), answer, line: line)
@@ -208,7 +212,8 @@ final class RemoteMessageTests: XCTestCase {
         }
     }
 
-    func test_aSuccessorDoesNotOvertakeASignal() throws {
+    func test_atLevel8ASuccessorRepeatsASignal() throws {
+        begin(atLevel: 8)
         there.start(far)
         here.complete(here.take(), .signal(to: far), .continued)
         here.pass(1_000)
@@ -236,7 +241,44 @@ final class RemoteMessageTests: XCTestCase {
         }
     }
 
-    func test_aSuccessorRepeatsOnlyABoundedBacklog() {
+    private func signal(_ name: String, to id: String) -> Temporal.Command.Attributes {
+        .signalExternalWorkflowExecutionCommandAttributes(.init(execution: .init(workflowID: id), signalName: name))
+    }
+
+    private var arrivedSignals: [String] {
+        let history = there.run(far).history
+        return (1...history.count).compactMap {
+            if case .workflowExecutionSignaledEventAttributes(let signal)? = history[$0] {
+                signal.signalName
+            } else {
+                nil
+            }
+        }
+    }
+
+    func test_signalsKeepTheirOrderOverAnyNumberOfRuns() throws {
+        there.start(far)
+        let near = ids(of: here)[0]
+        here.start(near)
+        for number in 0..<40 {
+            // Each third run is silent, and each fifth is followed by a new start instead of its successor.
+            here.complete(
+                here.take(), signal("\(number)", to: number % 3 == 2 ? near : far), number % 5 == 0 ? .done : .continued
+            )
+            if number % 5 == 0 { here.start(requestID: "start \(number)") }
+            here.pass(1_000)
+        }
+        XCTAssertEqual(here.events(near).count { $0 == "workflowExecutionSignaled" }, 13, "other receivers do not wait")
+        for _ in 0..<40 {
+            for run in here.machine.cache.runs.reversed() { try settleNewest(or: run) }
+            here.pass(0)
+        }
+        XCTAssertEqual(arrivedSignals, (0..<40).filter { $0 % 3 != 2 }.map(String.init))
+        XCTAssertFalse(here.machine.cache.runs.contains { $0.state.hasWorkAfterEnd })
+    }
+
+    func test_atLevel8ASuccessorRepeatsOnlyABoundedBacklog() {
+        begin(atLevel: 8)
         for count in Array(1...OutboxPart.olderEchoCountMax + 1) + [0] {
             here.complete(here.take(), .signal(to: far), .continued)
             XCTAssertEqual(here.run.outbox.remote.count, count)

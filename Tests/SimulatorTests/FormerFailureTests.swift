@@ -11,13 +11,37 @@ final class FormerFailureTests: XCTestCase {
         2 500 split halving toTheEnd
         3 500 freezeWorkers 300
         4 505 update a current fail
-        """
+        """,
         "a child of an ended parent works": """
-                nodes 1 shards 2 archive false
-                1 0 start d plain refuse idle
-                2 500 signal d current child a terminating idle
-                3 510 terminate d current
-                """,
+        nodes 1 shards 2 archive false
+        1 0 start d plain refuse idle
+        2 500 signal d current child a terminating idle
+        3 510 terminate d current
+        """,
+        "a new run's messages overtake those of the last one": """
+        nodes 1 shards 2 archive false
+        1 0 start a plain refuse idle
+        2 0 start d plain refuse idle
+        3 500 fault slowLinkFault leader 3000
+        4 500 signal d current tell a idle
+        5 500 signal d current tell a idle
+        6 530 start d plain terminateExisting tell a idle
+        """,
+        "a new run's messages overtake those that wait for a hold": """
+        nodes 1 shards 1 archive false
+        1 0 start a plain refuse idle
+        2 500 moveAndUndo a 2000 once
+        3 800 start b plain refuse tell a idle,continue
+        4 2700 signal b current tell a idle
+        """,
+        "a new run's messages overtake those that wait for a task": """
+        nodes 1 shards 1 archive false
+        1 0 start a plain refuse continue
+        2 10 signal a current idle
+        3 10 mishap drop
+        4 1000 start b plain refuse tell a idle,continue
+        5 2900 signal b current tell a idle
+        """,
     ]
 
     func testNoneBreaksARule() throws {

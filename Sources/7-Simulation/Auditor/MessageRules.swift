@@ -5,32 +5,7 @@ extension Auditor {
     private struct Arrival {
         let number: Int
         let sender: Run
-        let sent: Temporal.HistoryEvent
         let trace: Evidence.Trace
-    }
-
-    /// The server keeps the order by another means in each case.
-    private func rule(against second: Arrival, overtaking first: Arrival, _ evidence: Evidence) -> Rule {
-        guard first.sender.runID != second.sender.runID else { return .messagesKeepOrder }
-        let waiting = first.sent.time...max(first.sent.time, first.trace.event.time)
-        // After a failed task, signals wait for the end of the next one.
-        let hasMetFailure = evidence.runs(of: first.trace.run.workflowID).contains { run in
-            run.end?.time ?? .max >= waiting.lowerBound
-                && run.events.contains {
-                    $0.eventType == .workflowTaskFailed && !run.isCopied($0) && $0.time <= waiting.upperBound
-                }
-        }
-        // A run's messages to all receivers leave in one order.
-        let isBehindOthers = first.sender.steps.contains {
-            $0.end == nil && $0.childRunID == nil && $0.begin.eventID < first.sent.eventID
-                && ($0.child != nil
-                    || $0.signal.map { $0.workflowExecution?.workflowID != first.trace.run.workflowID } == true)
-        }
-        if hasMetFailure || isBehindOthers { return .waitingMessagesKeepOrder }
-        let isOneChain =
-            first.sender.start.firstExecutionRunID == second.sender.start.firstExecutionRunID
-            && evidence.runs(of: first.sender.workflowID).allSatisfy { $0.origin == nil }
-        return isOneChain ? .successorsKeepOrder : .chainsKeepOrder
     }
 
     func checkMessages(_ evidence: Evidence) {
@@ -59,14 +34,14 @@ extension Auditor {
                 guard !run.isCopied(step.begin), let trace = own.first, let number = Int(signal.signalName.dropFirst())
                 else { continue }
                 arrivals[[run.workflowID, receiver], default: []].append(
-                    Arrival(number: number, sender: run, sent: step.begin, trace: trace))
+                    Arrival(number: number, sender: run, trace: trace))
             }
         }
         for (pair, messages) in arrivals.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) {
             let sent = messages.sorted { $0.number < $1.number }
             for (first, second) in zip(sent, sent.dropFirst()) where second.trace.precedes(first.trace) {
                 report(
-                    rule(against: second, overtaking: first, evidence), of: pair[0],
+                    .messagesKeepOrder, of: pair[0],
                     "signal w\(second.number) of \(second.sender.name) overtakes w\(first.number) in \(second.trace.run.name)"
                 )
             }

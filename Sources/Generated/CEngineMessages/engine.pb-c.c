@@ -4144,6 +4144,51 @@ void   raftoral__engine__message_key__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__message_key__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__message_turns__init
+                     (Raftoral__Engine__MessageTurns         *message)
+{
+  static const Raftoral__Engine__MessageTurns init_value = RAFTORAL__ENGINE__MESSAGE_TURNS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__message_turns__get_packed_size
+                     (const Raftoral__Engine__MessageTurns *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__message_turns__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__message_turns__pack
+                     (const Raftoral__Engine__MessageTurns *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__message_turns__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__message_turns__pack_to_buffer
+                     (const Raftoral__Engine__MessageTurns *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__message_turns__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__MessageTurns *
+       raftoral__engine__message_turns__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__MessageTurns *)
+     protobuf_c_message_unpack (&raftoral__engine__message_turns__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__message_turns__free_unpacked
+                     (Raftoral__Engine__MessageTurns *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__message_turns__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__remote_message__init
                      (Raftoral__Engine__RemoteMessage         *message)
 {
@@ -12926,7 +12971,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[72] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[73] =
 {
   {
     "run_id",
@@ -13792,6 +13837,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "turns",
+    407,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, turns),
+    &raftoral__engine__message_turns__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -13863,6 +13920,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   61,   /* field[61] = transfer */
   46,   /* field[46] = transition_count */
   45,   /* field[45] = trouble */
+  72,   /* field[72] = turns */
   24,   /* field[24] = updates */
   51,   /* field[51] = versioning */
   9,   /* field[9] = workflow_task */
@@ -13884,7 +13942,7 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 220, 63 },
   { 310, 64 },
   { 400, 65 },
-  { 0, 72 }
+  { 0, 73 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -13894,7 +13952,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  72,
+  73,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
   15,  raftoral__engine__execution_state__number_ranges,
@@ -14834,6 +14892,96 @@ const ProtobufCMessageDescriptor raftoral__engine__message_key__descriptor =
   raftoral__engine__message_key__field_indices_by_name,
   1,  raftoral__engine__message_key__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__message_key__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__message_turns__field_descriptors[5] =
+{
+  {
+    "awaited",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageTurns, awaited),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "previous_run",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageTurns, previous_run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "owed",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageTurns, owed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_run",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageTurns, next_run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespace",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageTurns, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__message_turns__field_indices_by_name[] = {
+  0,   /* field[0] = awaited */
+  4,   /* field[4] = namespace */
+  3,   /* field[3] = next_run */
+  2,   /* field[2] = owed */
+  1,   /* field[1] = previous_run */
+};
+static const ProtobufCIntRange raftoral__engine__message_turns__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__message_turns__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.MessageTurns",
+  "MessageTurns",
+  "Raftoral__Engine__MessageTurns",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__MessageTurns),
+  5,
+  raftoral__engine__message_turns__field_descriptors,
+  raftoral__engine__message_turns__field_indices_by_name,
+  1,  raftoral__engine__message_turns__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__message_turns__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__remote_message__field_descriptors[11] =

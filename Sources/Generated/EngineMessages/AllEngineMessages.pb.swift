@@ -92,6 +92,7 @@ package enum AllEngineMessages {
         PendingChild.self,
         OutgoingMessage.self,
         MessageKey.self,
+        MessageTurns.self,
         RemoteMessage.self,
         AwaitedFamily.self,
         MessageAnswer.self,

@@ -4367,12 +4367,14 @@ public struct ExecutionState: ComparedByEncoding {
     public var lateOperations: [LateOperation]
     /// The oldest first.
     public var earlierUpdates: [EarlierUpdate]
+    /// None: its messages wait for no other run, and none waits for them.
+    public var turns: Optional<MessageTurns>
     /// How often entries have changed the run.
     public var transitionCount: Int64
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -4442,6 +4444,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.awaitsFamilyMilliseconds = awaitsFamilyMilliseconds
         self.lateOperations = lateOperations
         self.earlierUpdates = earlierUpdates
+        self.turns = turns
         self.transitionCount = transitionCount
         self.buildPlace = buildPlace
     }
@@ -4550,12 +4553,14 @@ extension ExecutionState: ProtobufMessage {
             awaitsFamilyMilliseconds: raw.pointee.awaits_family_milliseconds,
             lateOperations: try FieldReader.list(raw.pointee.n_late_operations, raw.pointee.late_operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.late_operations") },
             earlierUpdates: try FieldReader.list(raw.pointee.n_earlier_updates, raw.pointee.earlier_updates) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.earlier_updates") },
+            turns: try FieldReader.message(raw.pointee.turns),
             transitionCount: raw.pointee.transition_count,
             buildPlace: raw.pointee.build_place)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.turns { do { let mark = writer.count; value.write(to: &writer); writer.header(407, since: mark) } }
         for element in self.earlierUpdates.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(406, since: mark) } }
         for element in self.lateOperations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(405, since: mark) } }
         if self.awaitsFamilyMilliseconds != 0 { writer.varint(404, UInt64(truncatingIfNeeded: self.awaitsFamilyMilliseconds)) }
@@ -5230,6 +5235,88 @@ extension MessageKey: ProtobufMessage {
         if self.receiverHash != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.receiverHash)) }
         if self.senderHash != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.senderHash)) }
         if self.id != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.id)) }
+    }
+}
+
+/// Orders the messages of the runs of one workflow id. Bit N of a set stands for the receivers in the Nth of 64 equal ranges of hashes.
+public struct MessageTurns: ComparedByEncoding {
+    @usableFromInline final class Fields: @unchecked Sendable {
+        @usableFromInline var awaited: UInt64
+        @usableFromInline var previousRun: LogIndex
+        @usableFromInline var owed: UInt64
+        @usableFromInline var nextRun: LogIndex
+        @usableFromInline var namespace: String
+        init(awaited: UInt64, previousRun: LogIndex, owed: UInt64, nextRun: LogIndex, namespace: String) {
+            self.awaited = awaited
+            self.previousRun = previousRun
+            self.owed = owed
+            self.nextRun = nextRun
+            self.namespace = namespace
+        }
+    }
+
+    @usableFromInline var _fields: Fields
+    /// Earlier runs still have messages for these.
+    @inlinable public var awaited: UInt64 {
+        _read { yield _fields.awaited }
+        _modify { _own(); yield &_fields.awaited }
+    }
+    @inlinable public var previousRun: LogIndex {
+        _read { yield _fields.previousRun }
+        _modify { _own(); yield &_fields.previousRun }
+    }
+    /// The next run awaits these.
+    @inlinable public var owed: UInt64 {
+        _read { yield _fields.owed }
+        _modify { _own(); yield &_fields.owed }
+    }
+    @inlinable public var nextRun: LogIndex {
+        _read { yield _fields.nextRun }
+        _modify { _own(); yield &_fields.nextRun }
+    }
+    /// Its name, which is a part of each hash.
+    @inlinable public var namespace: String {
+        _read { yield _fields.namespace }
+        _modify { _own(); yield &_fields.namespace }
+    }
+
+    public init(awaited: UInt64 = 0, previousRun: LogIndex = 0, owed: UInt64 = 0, nextRun: LogIndex = 0, namespace: String = "") {
+        _fields = Fields(awaited: awaited, previousRun: previousRun, owed: owed, nextRun: nextRun, namespace: namespace)
+    }
+
+    @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(awaited: _fields.awaited, previousRun: _fields.previousRun, owed: _fields.owed, nextRun: _fields.nextRun, namespace: _fields.namespace) }
+}
+
+extension MessageTurns: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__MessageTurns
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__message_turns__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.MessageTurns" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__message_turns__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            awaited: raw.pointee.awaited,
+            previousRun: try FieldReader.identifier(raw.pointee.previous_run, "raftoral.engine.MessageTurns.previous_run"),
+            owed: raw.pointee.owed,
+            nextRun: try FieldReader.identifier(raw.pointee.next_run, "raftoral.engine.MessageTurns.next_run"),
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.engine.MessageTurns.namespace"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(5, self.namespace) }
+        if self.nextRun.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.nextRun.rawValue)) }
+        if self.owed != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.owed)) }
+        if self.previousRun.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.previousRun.rawValue)) }
+        if self.awaited != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.awaited)) }
     }
 }
 

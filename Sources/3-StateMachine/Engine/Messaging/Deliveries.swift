@@ -20,13 +20,17 @@ package struct Deliveries {
         while left > 0, let index = change.senders.popFirst() {
             // The cluster delivers a message, in whichever entry, and perhaps to a namespace that must not learn the caller.
             change.principal = []
-            guard let sender = engine.cache[index], let message = sender.state.outbox.first else { continue }
+            guard let sender = engine.cache[index] else { continue }
             // The caller of a Nexus operation may be in another namespace. Its own entry delivers its messages.
             if sender.namespace !== engine.scope { continue }
+            passTurns(of: sender, &change)
+            guard let message = sender.state.outbox.first else { continue }
             if divertsToOtherShards(message, of: sender, &separated, &change) { continue }
             // An entry begins one run at most, which is known by the entry's index.
             if case .startChild = message.content, engine.cache[change.index] != nil { continue }
-            if sender.state.outboxMilliseconds > change.now || sender.isHeld { continue }
+            if sender.state.outboxMilliseconds > change.now || sender.isHeld || sender.outbox.awaitsTurn(for: message) {
+                continue
+            }
             if engine.rules.readsStore, let content = message.content,
                 !sender.outbox.names(for: content).allSatisfy(change.receivers.contains)
             {

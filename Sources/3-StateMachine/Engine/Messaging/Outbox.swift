@@ -5,7 +5,7 @@ import RaftoralTemporalMessages
 extension Execution { package var outbox: OutboxPart { OutboxPart(run: self) } }
 
 /// The messages that a run has yet to deliver to other runs, in order.
-/// - State: `outbox`, `remoteOutbox`, `outboxMilliseconds`, `outboxWaitMilliseconds`, `outboxMemory`.
+/// - State: `outbox`, `remoteOutbox`, `outboxMilliseconds`, `outboxWaitMilliseconds`, `outboxMemory`, `turns`.
 package struct OutboxPart: RunPart {
     package let run: Execution
 
@@ -18,8 +18,10 @@ package struct OutboxPart: RunPart {
     package var isPostponed: Bool { run.state.outboxWaitMilliseconds != 0 }
     var byteCount: Int { run.outboxMemory.byteCount }
     var backgroundDeadline: Int64? {
-        guard run.state.outbox.isEmpty else { return run.state.outboxMilliseconds }
-        return run.state.hasRemoteMessages ? Self.remoteDeadline : nil
+        guard run.state.hasUndeliveredMessages else { return nil }
+        if passableTurns != 0 { return 0 }
+        guard let first = messages.first, !awaitsTurn(for: first) else { return Self.remoteDeadline }
+        return run.state.outboxMilliseconds
     }
 
     func didLoad() { measure() }
@@ -33,7 +35,8 @@ package struct OutboxPart: RunPart {
 
     func didChange(in _: ExecutionMachine, _ change: inout Change) {
         guard let due = backgroundDeadline else { return }
-        if due <= change.now { change.senders.append(run.id.index) }
+        // Messages for other shards leave the outbox also while its first one waits.
+        if due <= change.now || awaitedRun != nil { change.senders.append(run.id.index) }
         if run.state.hasRemoteMessages { change.effects.append(.hasRemoteMessages(run.id.index)) }
     }
 
@@ -185,6 +188,7 @@ package struct OutboxPart: RunPart {
         [
             "no event has two messages": run.hasEach(
                 run.state.undeliveredMessages.map(\.initiatedEventID).filter { $0 > 0 }),
+            "only an ended run owes turns": turnTakers.isEmpty || !run.isRunning,
             "each remote message has its own id": Set(remote.map(\.key.id)).count == remote.count,
             "remote messages are for other shards": remote.allSatisfy {
                 run.namespace?.owns($0.key.receiverHash) != true
@@ -215,6 +219,7 @@ extension ExecutionState {
     package var undeliveredMessages: [OutgoingMessage] {
         hasRemoteMessages ? remoteOutbox.map(\.message) + outbox : outbox
     }
-    var hasUndeliveredMessages: Bool { !outbox.isEmpty || hasRemoteMessages }
+    /// A turn counts as one.
+    var hasUndeliveredMessages: Bool { !outbox.isEmpty || hasRemoteMessages || turns != nil }
     var openChildren: [PendingChild] { children }
 }

@@ -26,8 +26,8 @@ extension OutboxPart {
         if let message = OutgoingMessage(initiatedBy: past.event) { run.state.outbox.append(message) }
     }
 
-    func pass(toSuccessor next: Successor, _: borrowing Change) {
-        if !remote.isEmpty { passEchoes(to: &next.state) }
+    func pass(toSuccessor next: Successor, _ change: borrowing Change) {
+        if !remote.isEmpty, !change.rules.ordersMessagesOfRuns { passEchoes(to: &next.state) }
     }
 
     func obstacle(to move: Move) -> Move.Obstacle? {
@@ -38,7 +38,8 @@ extension OutboxPart {
             return .busy("has a parent that is applying its close policies")
         }
         // No history says whether an unanswered message has acted.
-        return Set(move.command.blockedMessages).isSuperset(of: remote.map(\.key.id)) ? nil : .unansweredMessage
+        return Set(move.command.blockedMessages).isSuperset(of: remote.map(\.key.id)) && !awaitsRemoteTurn
+            ? nil : .unansweredMessage
     }
 
     /// The undelivered messages from before the reset point move to the new run.
@@ -47,7 +48,9 @@ extension OutboxPart {
         next.state.outbox = next.state.outbox.map { remove(initiatedBy: $0.initiatedEventID) ?? $0 }
     }
 
-    func pass(toReset _: ResetRun, _: borrowing Change) {}
+    func pass(toReset next: ResetRun, _ change: borrowing Change) throws(ExecutionRejection) {
+        if change.rules.ordersMessagesOfRuns { try requireOrder(inReset: next) }
+    }
 }
 
 extension OutgoingMessage {

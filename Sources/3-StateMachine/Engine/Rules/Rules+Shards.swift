@@ -5,4 +5,7 @@ extension Rules {
 
     /// A child in another shard gets its first task when its parent has recorded its start. Before: at once, also after the parent's end.
     var confirmsChildren: Bool { isLevel9 }
+
+    /// A run's messages wait for those of the earlier runs of its id. Before: a successor repeated some remote ones, and overtook the rest.
+    package var ordersMessagesOfRuns: Bool { isLevel9 }
 }

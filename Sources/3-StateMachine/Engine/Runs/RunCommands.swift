@@ -41,7 +41,9 @@ extension ExecutionCommand.Advance: AnyLevelCommand {
     var traits: CommandTraits { run == 0 ? .freesSpace : [] }
     var expectedTasks: ExpectedTasks { .nextWorkflowTask(of: run) }
     func receivers(from run: Execution) -> [RunName] {
-        run.outbox.receivers(of: run.outbox.messages.lazy.compactMap(\.content))
+        let receivers = run.outbox.receivers(of: run.outbox.messages.lazy.compactMap(\.content))
+        // The budget of an entry may reach only the first ones.
+        return run.outbox.passableTurns != 0 ? run.outbox.turnTakers + receivers : receivers + run.outbox.turnTakers
     }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {

@@ -59,7 +59,9 @@ extension RunStarts {
     /// - Parameter newest: of its workflow id until now. It has ended.
     func insert(_ state: consuming ExecutionState, after newest: Execution?, _ change: inout Change) -> Execution {
         let run = engine.insert(state, change)
-        newest?.visitParts(Parts.PassToNextRun(change: change), &run.state)
+        guard let newest else { return run }
+        newest.visitParts(Parts.PassToNextRun(change: change), &run.state)
+        engine.deliveries.noteTurns(awaitedBy: run, from: newest, &change)
         return run
     }
 }

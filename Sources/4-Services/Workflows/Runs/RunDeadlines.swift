@@ -58,7 +58,9 @@ final class RunDeadlines {
         let senderCount = max(1, due.count { engine.run($0)?.outbox.messages.isEmpty == false })
         for run in due {
             // Each child begins with an entry of its own. The parents share one batch, because all other runs wait for its end.
-            let messageCount = engine.run(run)?.outbox.isPostponed == false ? countMax / senderCount : 1
+            let messageCount =
+                engine.run(run).map { !$0.outbox.isPostponed && $0.outbox.awaitedRun == nil } == true
+                ? countMax / senderCount : 1
             let ids = engine.run(run)?.outbox.messages.prefix(messageCount).map(engine.deliveries.idToLookUp) ?? []
             // The store answers in order, but later than entries without a lookup are proposed.
             for id in ids.isEmpty ? [nil] : ids.prefix(while: { ($0 == nil) == (ids[0] == nil) }) {

@@ -59,7 +59,7 @@ struct RunSalvage {
         }
     }
 
-    /// Counts the runs of each version again, and tells parents that their lost children have ended.
+    /// Counts the runs of each version again, tells parents that their lost children have ended, and ends waits for lost runs.
     func reconcile() throws(StorageError) {
         let hasVersions = try target.hasTable("version_counts")
         if hasVersions { try target.run("DELETE FROM version_counts") }
@@ -71,7 +71,11 @@ struct RunSalvage {
                 for index in running.prefix(Self.runCountPerTransaction) {
                     guard let run = try read(index, reader), let namespace = try namespace(of: run) else { continue }
                     if hasVersions { try countVersion(of: run) }
-                    guard try reportLostChildren(of: run, in: namespace) else { continue }
+                    let hasLostTurns =
+                        try run.outbox.awaitedRun.map { index throws(StorageError) in try read(index, reader) == nil }
+                        == true
+                    if hasLostTurns { run.outbox.take() }
+                    guard try reportLostChildren(of: run, in: namespace) || hasLostTurns else { continue }
                     let sql = "SELECT remembered FROM run_states WHERE run = ?"
                     let isRemembered = try target.number(sql, .number(index.rawValue)) == 1
                     try writer.write(run.takeUnstored(isRemembered: isRemembered))

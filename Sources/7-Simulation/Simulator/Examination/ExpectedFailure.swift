@@ -65,41 +65,6 @@ struct ExpectedFailure: Sendable {
                 """
         ) { $0.has("revive") && $0.has("restore", "afterOutage", "deleteRun") },
         .init(
-            name: "a new run's messages overtake those of the last one", issue: 72, rules: [.chainsKeepOrder],
-            plan: """
-                nodes 1 shards 2 archive false
-                1 0 start a plain refuse idle
-                2 0 start d plain refuse idle
-                3 500 fault slowLinkFault leader 3000
-                4 500 signal d current tell a idle
-                5 500 signal d current tell a idle
-                6 530 start d plain terminateExisting tell a idle
-                """
-        ) { $0.hasGroups },
-        .init(
-            name: "a new run's messages overtake those that wait for a hold", issue: 72,
-            rules: [.successorsKeepOrder, .chainsKeepOrder],
-            plan: """
-                nodes 1 shards 1 archive false
-                1 0 start a plain refuse idle
-                2 500 moveAndUndo a 2000 once
-                3 800 start b plain refuse tell a idle,continue
-                4 2700 signal b current tell a idle
-                """
-        ) { $0.has("moveAndUndo") },
-        .init(
-            name: "a new run's messages overtake those that wait for a task", issue: 72,
-            rules: [.waitingMessagesKeepOrder],
-            plan: """
-                nodes 1 shards 1 archive false
-                1 0 start a plain refuse continue
-                2 10 signal a current idle
-                3 10 mishap drop
-                4 1000 start b plain refuse tell a idle,continue
-                5 2900 signal b current tell a idle
-                """
-        ) { $0.has("tell") },
-        .init(
             name: "a worker keeps its cache of a revived run", issue: 73, rules: [.decisionsFollowHistory],
             plan: """
                 nodes 1 shards 1 archive false

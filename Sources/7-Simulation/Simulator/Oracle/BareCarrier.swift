@@ -30,7 +30,7 @@ final class BareCarrier {
     /// Delivers all messages and answers while the clock stands still, also the local ones that need an entry of their own.
     func deliverAll() {
         while true {
-            if let sender = cluster.dueRuns.first(where: { !cluster[$0].outbox.messages.isEmpty }) {
+            if let sender = cluster.dueRuns.first(where: { cluster[$0].outbox.hasLocalWork }) {
                 cluster.advance(sender)
             } else if !sendable.contains(where: deliver) {
                 return

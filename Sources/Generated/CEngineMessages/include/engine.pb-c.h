@@ -128,6 +128,7 @@ typedef struct Raftoral__Engine__ParentExecution Raftoral__Engine__ParentExecuti
 typedef struct Raftoral__Engine__PendingChild Raftoral__Engine__PendingChild;
 typedef struct Raftoral__Engine__OutgoingMessage Raftoral__Engine__OutgoingMessage;
 typedef struct Raftoral__Engine__MessageKey Raftoral__Engine__MessageKey;
+typedef struct Raftoral__Engine__MessageTurns Raftoral__Engine__MessageTurns;
 typedef struct Raftoral__Engine__RemoteMessage Raftoral__Engine__RemoteMessage;
 typedef struct Raftoral__Engine__AwaitedFamily Raftoral__Engine__AwaitedFamily;
 typedef struct Raftoral__Engine__MessageAnswer Raftoral__Engine__MessageAnswer;
@@ -2780,6 +2781,10 @@ struct  Raftoral__Engine__ExecutionState
   size_t n_earlier_updates;
   Raftoral__Engine__EarlierUpdate **earlier_updates;
   /*
+   * none: its messages wait for no other run, and none waits for them
+   */
+  Raftoral__Engine__MessageTurns *turns;
+  /*
    * how often entries have changed the run
    */
   int64_t transition_count;
@@ -2803,7 +2808,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -3022,6 +3027,32 @@ struct  Raftoral__Engine__MessageKey
 #define RAFTORAL__ENGINE__MESSAGE_KEY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__message_key__descriptor) \
     , 0, 0, 0 }
+
+
+/*
+ * Orders the messages of the runs of one workflow id. Bit N of a set stands for the receivers in the Nth of 64 equal ranges of hashes.
+ */
+struct  Raftoral__Engine__MessageTurns
+{
+  ProtobufCMessage base;
+  /*
+   * earlier runs still have messages for these
+   */
+  uint64_t awaited;
+  uint64_t previous_run;
+  /*
+   * the next run awaits these
+   */
+  uint64_t owed;
+  uint64_t next_run;
+  /*
+   * its name, which is a part of each hash
+   */
+  char *namespace_;
+};
+#define RAFTORAL__ENGINE__MESSAGE_TURNS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__message_turns__descriptor) \
+    , 0, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -5198,6 +5229,25 @@ Raftoral__Engine__MessageKey *
 void   raftoral__engine__message_key__free_unpacked
                      (Raftoral__Engine__MessageKey *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__MessageTurns methods */
+void   raftoral__engine__message_turns__init
+                     (Raftoral__Engine__MessageTurns         *message);
+size_t raftoral__engine__message_turns__get_packed_size
+                     (const Raftoral__Engine__MessageTurns   *message);
+size_t raftoral__engine__message_turns__pack
+                     (const Raftoral__Engine__MessageTurns   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__message_turns__pack_to_buffer
+                     (const Raftoral__Engine__MessageTurns   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__MessageTurns *
+       raftoral__engine__message_turns__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__message_turns__free_unpacked
+                     (Raftoral__Engine__MessageTurns *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__RemoteMessage methods */
 void   raftoral__engine__remote_message__init
                      (Raftoral__Engine__RemoteMessage         *message);
@@ -5779,6 +5829,9 @@ typedef void (*Raftoral__Engine__OutgoingMessage_Closure)
 typedef void (*Raftoral__Engine__MessageKey_Closure)
                  (const Raftoral__Engine__MessageKey *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__MessageTurns_Closure)
+                 (const Raftoral__Engine__MessageTurns *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__RemoteMessage_Closure)
                  (const Raftoral__Engine__RemoteMessage *message,
                   void *closure_data);
@@ -5934,6 +5987,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__parent_execution__desc
 extern const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__message_key__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__message_turns__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__remote_message__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__awaited_family__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor;

@@ -47,6 +47,7 @@ extension ExecutionCommand.AnswerMessages: EngineCommand {
     static var requiredLevel: UInt32 { Version.correctionsLevel }
     var runTarget: Target { run == 0 ? .none : .own(run) }
     var expectedTasks: ExpectedTasks { run == 0 ? .none : .nextWorkflowTask(of: run) }
+    func receivers(from run: Execution) -> [RunName] { run.outbox.turnTakers }
     var traits: CommandTraits { .freesSpace }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {

@@ -10,7 +10,8 @@ extension OutboxPart {
     /// The first remote message for each receiver. The others wait for its answer, which keeps their order.
     package var sendable: [RemoteMessage] {
         var receivers: Set<UInt64> = []
-        return run.isHeld ? [] : remote.filter { receivers.insert($0.key.receiverHash).inserted }
+        return run.isHeld
+            ? [] : remote.filter { receivers.insert($0.key.receiverHash).inserted && !awaitsTurn(for: $0.message) }
     }
 
     /// The store keeps an ended run as long as it has a deadline. This one, in the year 9999, never comes.

@@ -2,8 +2,8 @@ import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
-// A successor repeats the unanswered remote messages of its predecessor, so that its own ones wait behind them. Such an *echo* has the
-// key and the sender of the original, so only one of the two acts. It belongs to no event.
+// At level 8 a successor repeats the unanswered remote messages of its predecessor, so that its own ones wait behind them. An *echo* has
+// the key and the sender of the original, so only one of the two acts. It belongs to no event.
 extension OutboxPart {
     /// Unanswered messages to other groups that the next run of a workflow waits for. It may overtake further ones.
     static let echoByteCountMax = 1 << 20

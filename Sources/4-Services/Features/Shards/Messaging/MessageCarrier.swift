@@ -22,8 +22,7 @@ import RaftoralWorkflows
 /// - the child ends: its end waits for the answers to its start and its cancellation.
 /// - the parent ends: the answer ends the child, which has had no task. The run keeps the event, so that a reset does not
 ///   repeat the message.
-/// - the sender gets a successor: that repeats the message under the same id, ahead of its own ones. Beyond a bound, or
-///   behind an adoption, it does not.
+/// - the workflow id gets another run: its messages wait for their turn (`MessageTurns`).
 /// - the parent is reset: the new run sends the message under the same id, and then adopts the child. An ended child
 ///   reports its end again.
 /// - the child is deleted before that adoption: its end waits for the adoption, which keeps the run. If an ended parent

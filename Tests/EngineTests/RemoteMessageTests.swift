@@ -256,6 +256,35 @@ final class RemoteMessageTests: XCTestCase {
         }
     }
 
+    func test_signalsInARowTravelTogetherAndActOnce() throws {
+        there.start(far)
+        let names = (0..<OutboxPart.batchedSignalCountMax + 9).map(String.init)
+        let commands = (names.map { signal($0, to: far) } + [cancelChild(far), signal("last", to: far)]).map {
+            Temporal.Command(attributes: $0)
+        }
+        here.apply(.completeWorkflowTask(token: here.take(), request: .init(commands: commands)))
+        var sizes: [Int] = []
+        for _ in 0..<9 {
+            guard let batch = here.run.outbox.batches(here.machine.rules).first else { break }
+            sizes.append(1 + batch.followers.count)
+            // A shorter copy has arrived before.
+            receive(try first(in: here), in: there)
+            let answer = try XCTUnwrap(receive(batch, in: there))
+            XCTAssertEqual(receive(batch, in: there), answer)
+            here.apply(.answerMessages(run: here.run.id.index, answers: [answer]))
+        }
+        XCTAssertEqual(sizes, [OutboxPart.batchedSignalCountMax, 9, 1, 1])
+        XCTAssertEqual(arrivedSignals, names + ["last"])
+    }
+
+    func test_largeSignalsTravelAlone() {
+        let input = [UInt8](repeating: 0, count: OutboxPart.batchedSignalByteCountMax / 2)
+        let large = Temporal.Command.Attributes.signalExternalWorkflowExecutionCommandAttributes(
+            .init(execution: .init(workflowID: far), signalName: "large", input: input))
+        here.complete(here.take(), large, large)
+        XCTAssertEqual(here.run.outbox.batches(here.machine.rules).map(\.followers.count), [0])
+    }
+
     func test_signalsKeepTheirOrderOverAnyNumberOfRuns() throws {
         there.start(far)
         let near = ids(of: here)[0]

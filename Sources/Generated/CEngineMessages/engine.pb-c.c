@@ -14984,7 +14984,7 @@ const ProtobufCMessageDescriptor raftoral__engine__message_turns__descriptor =
   (ProtobufCMessageInit) raftoral__engine__message_turns__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__remote_message__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__engine__remote_message__field_descriptors[12] =
 {
   {
     "key",
@@ -15118,10 +15118,23 @@ static const ProtobufCFieldDescriptor raftoral__engine__remote_message__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "followers",
+    402,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Raftoral__Engine__RemoteMessage, n_followers),
+    offsetof(Raftoral__Engine__RemoteMessage, followers),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__remote_message__field_indices_by_name[] = {
   9,   /* field[9] = awaited_family */
   4,   /* field[4] = first_run_id */
+  11,   /* field[11] = followers */
   10,   /* field[10] = is_handed_over */
   7,   /* field[7] = is_sender_imported */
   0,   /* field[0] = key */
@@ -15136,7 +15149,7 @@ static const ProtobufCIntRange raftoral__engine__remote_message__number_ranges[2
 {
   { 1, 0 },
   { 400, 9 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__remote_message__descriptor =
 {
@@ -15146,7 +15159,7 @@ const ProtobufCMessageDescriptor raftoral__engine__remote_message__descriptor =
   "Raftoral__Engine__RemoteMessage",
   "raftoral.engine",
   sizeof(Raftoral__Engine__RemoteMessage),
-  11,
+  12,
   raftoral__engine__remote_message__field_descriptors,
   raftoral__engine__remote_message__field_indices_by_name,
   2,  raftoral__engine__remote_message__number_ranges,
@@ -15204,7 +15217,7 @@ const ProtobufCMessageDescriptor raftoral__engine__awaited_family__descriptor =
   (ProtobufCMessageInit) raftoral__engine__awaited_family__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_descriptors[7] =
 {
   {
     "id",
@@ -15278,8 +15291,21 @@ static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "followers",
+    400,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Raftoral__Engine__MessageAnswer, n_followers),
+    offsetof(Raftoral__Engine__MessageAnswer, followers),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__message_answer__field_indices_by_name[] = {
+  6,   /* field[6] = followers */
   0,   /* field[0] = id */
   3,   /* field[3] = imported_count */
   5,   /* field[5] = known_index */
@@ -15287,12 +15313,13 @@ static const unsigned raftoral__engine__message_answer__field_indices_by_name[] 
   1,   /* field[1] = outcome */
   2,   /* field[2] = run_id */
 };
-static const ProtobufCIntRange raftoral__engine__message_answer__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__engine__message_answer__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 340, 4 },
   { 360, 5 },
-  { 0, 6 }
+  { 400, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor =
 {
@@ -15302,10 +15329,10 @@ const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor =
   "Raftoral__Engine__MessageAnswer",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MessageAnswer),
-  6,
+  7,
   raftoral__engine__message_answer__field_descriptors,
   raftoral__engine__message_answer__field_indices_by_name,
-  3,  raftoral__engine__message_answer__number_ranges,
+  4,  raftoral__engine__message_answer__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__message_answer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -5334,7 +5334,8 @@ public struct RemoteMessage: ComparedByEncoding {
         @usableFromInline var onlyFindsChild: Bool
         @usableFromInline var awaitedFamily: Optional<AwaitedFamily>
         @usableFromInline var isHandedOver: Bool
-        init(key: MessageKey, message: OutgoingMessage, receiverID: String, sender: ParentExecution, firstRunID: String, priority: [UInt8], versioning: RunVersioning?, isSenderImported: Bool, onlyFindsChild: Bool, awaitedFamily: AwaitedFamily?, isHandedOver: Bool) {
+        @usableFromInline var followers: [[UInt8]]
+        init(key: MessageKey, message: OutgoingMessage, receiverID: String, sender: ParentExecution, firstRunID: String, priority: [UInt8], versioning: RunVersioning?, isSenderImported: Bool, onlyFindsChild: Bool, awaitedFamily: AwaitedFamily?, isHandedOver: Bool, followers: [[UInt8]]) {
             self.key = key
             self.message = message
             self.receiverID = receiverID
@@ -5346,6 +5347,7 @@ public struct RemoteMessage: ComparedByEncoding {
             self.onlyFindsChild = onlyFindsChild
             self.awaitedFamily = awaitedFamily
             self.isHandedOver = isHandedOver
+            self.followers = followers
         }
     }
 
@@ -5404,13 +5406,18 @@ public struct RemoteMessage: ComparedByEncoding {
         _read { yield _fields.isHandedOver }
         _modify { _own(); yield &_fields.isHandedOver }
     }
+    /// RemoteMessage. Only on the way: further signals for the same run, in order.
+    @inlinable public var followers: [[UInt8]] {
+        _read { yield _fields.followers }
+        _modify { _own(); yield &_fields.followers }
+    }
 
-    public init(key: MessageKey, message: OutgoingMessage, receiverID: String = "", sender: ParentExecution, firstRunID: String = "", priority: [UInt8] = [], versioning: RunVersioning? = nil, isSenderImported: Bool = false, onlyFindsChild: Bool = false, awaitedFamily: AwaitedFamily? = nil, isHandedOver: Bool = false) {
-        _fields = Fields(key: key, message: message, receiverID: receiverID, sender: sender, firstRunID: firstRunID, priority: priority, versioning: versioning, isSenderImported: isSenderImported, onlyFindsChild: onlyFindsChild, awaitedFamily: awaitedFamily, isHandedOver: isHandedOver)
+    public init(key: MessageKey, message: OutgoingMessage, receiverID: String = "", sender: ParentExecution, firstRunID: String = "", priority: [UInt8] = [], versioning: RunVersioning? = nil, isSenderImported: Bool = false, onlyFindsChild: Bool = false, awaitedFamily: AwaitedFamily? = nil, isHandedOver: Bool = false, followers: [[UInt8]] = []) {
+        _fields = Fields(key: key, message: message, receiverID: receiverID, sender: sender, firstRunID: firstRunID, priority: priority, versioning: versioning, isSenderImported: isSenderImported, onlyFindsChild: onlyFindsChild, awaitedFamily: awaitedFamily, isHandedOver: isHandedOver, followers: followers)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(key: _fields.key, message: _fields.message, receiverID: _fields.receiverID, sender: _fields.sender, firstRunID: _fields.firstRunID, priority: _fields.priority, versioning: _fields.versioning, isSenderImported: _fields.isSenderImported, onlyFindsChild: _fields.onlyFindsChild, awaitedFamily: _fields.awaitedFamily, isHandedOver: _fields.isHandedOver) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(key: _fields.key, message: _fields.message, receiverID: _fields.receiverID, sender: _fields.sender, firstRunID: _fields.firstRunID, priority: _fields.priority, versioning: _fields.versioning, isSenderImported: _fields.isSenderImported, onlyFindsChild: _fields.onlyFindsChild, awaitedFamily: _fields.awaitedFamily, isHandedOver: _fields.isHandedOver, followers: _fields.followers) }
 }
 
 extension RemoteMessage: ProtobufMessage {
@@ -5438,11 +5445,13 @@ extension RemoteMessage: ProtobufMessage {
             isSenderImported: raw.pointee.is_sender_imported != 0,
             onlyFindsChild: raw.pointee.only_finds_child != 0,
             awaitedFamily: try FieldReader.message(raw.pointee.awaited_family),
-            isHandedOver: raw.pointee.is_handed_over != 0)
+            isHandedOver: raw.pointee.is_handed_over != 0,
+            followers: try FieldReader.list(raw.pointee.n_followers, raw.pointee.followers) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.followers.reversed() { writer.bytes(402, element) }
         if self.isHandedOver { writer.varint(401, self.isHandedOver ? 1 : 0) }
         if let value = self.awaitedFamily { do { let mark = writer.count; value.write(to: &writer); writer.header(400, since: mark) } }
         if self.onlyFindsChild { writer.varint(9, self.onlyFindsChild ? 1 : 0) }
@@ -5503,15 +5512,18 @@ public struct MessageAnswer: ComparedByEncoding {
     /// As in Adoption.
     public var importedCount: Int32
     public var order: Optional<OrderAnswer>
+    /// MessageAnswer. Only on the way: to the first followers of the message.
+    public var followers: [[UInt8]]
     /// Of a loan: the entry that took the slot.
     public var knownIndex: LogIndex
 
-    public init(id: Int64 = 0, outcome: MessageOutcome = .unspecified, runID: String = "", importedCount: Int32 = 0, order: OrderAnswer? = nil, knownIndex: LogIndex = 0) {
+    public init(id: Int64 = 0, outcome: MessageOutcome = .unspecified, runID: String = "", importedCount: Int32 = 0, order: OrderAnswer? = nil, followers: [[UInt8]] = [], knownIndex: LogIndex = 0) {
         self.id = id
         self.outcome = outcome
         self.runID = runID
         self.importedCount = importedCount
         self.order = order
+        self.followers = followers
         self.knownIndex = knownIndex
     }
 }
@@ -5536,11 +5548,13 @@ extension MessageAnswer: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.MessageAnswer.run_id"),
             importedCount: raw.pointee.imported_count,
             order: try FieldReader.message(raw.pointee.order),
+            followers: try FieldReader.list(raw.pointee.n_followers, raw.pointee.followers) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
             knownIndex: try FieldReader.identifier(raw.pointee.known_index, "raftoral.engine.MessageAnswer.known_index"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.followers.reversed() { writer.bytes(400, element) }
         if self.knownIndex.rawValue != 0 { writer.varint(360, UInt64(truncatingIfNeeded: self.knownIndex.rawValue)) }
         if let value = self.order { do { let mark = writer.count; value.write(to: &writer); writer.header(340, since: mark) } }
         if self.importedCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.importedCount)) }

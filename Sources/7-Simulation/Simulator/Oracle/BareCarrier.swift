@@ -24,7 +24,7 @@ final class BareCarrier {
 
     private var sendable: [(sender: BareCluster.RunKey, remote: RemoteMessage)] {
         senders = senders.filter { cluster[$0].state.hasRemoteMessages }
-        return senders.sorted().flatMap { sender in cluster[sender].outbox.sendable.map { (sender, $0) } }
+        return senders.sorted().flatMap { sender in cluster[sender].outbox.batches(.newest).map { (sender, $0) } }
     }
 
     /// Delivers all messages and answers while the clock stands still, also the local ones that need an entry of their own.

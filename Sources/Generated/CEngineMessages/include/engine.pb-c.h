@@ -3102,10 +3102,15 @@ struct  Raftoral__Engine__RemoteMessage
    * the run of a reset has a copy of this start, and confirms or ends the child
    */
   protobuf_c_boolean is_handed_over;
+  /*
+   * RemoteMessage. Only on the way: further signals for the same run, in order
+   */
+  size_t n_followers;
+  ProtobufCBinaryData *followers;
 };
 #define RAFTORAL__ENGINE__REMOTE_MESSAGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__remote_message__descriptor) \
-    , NULL, NULL, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, 0, 0, NULL, 0 }
+    , NULL, NULL, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, 0, 0, NULL, 0, 0,NULL }
 
 
 /*
@@ -3140,13 +3145,18 @@ struct  Raftoral__Engine__MessageAnswer
   int32_t imported_count;
   Raftoral__Engine__OrderAnswer *order;
   /*
+   * MessageAnswer. Only on the way: to the first followers of the message
+   */
+  size_t n_followers;
+  ProtobufCBinaryData *followers;
+  /*
    * of a loan: the entry that took the slot
    */
   uint64_t known_index;
 };
 #define RAFTORAL__ENGINE__MESSAGE_ANSWER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__message_answer__descriptor) \
-    , 0, RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, NULL, 0 }
+    , 0, RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, NULL, 0,NULL, 0 }
 
 
 struct  Raftoral__Engine__StoredAnswer

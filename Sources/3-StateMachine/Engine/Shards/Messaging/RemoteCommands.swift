@@ -29,9 +29,18 @@ extension ExecutionCommand.ReceiveMessage: EngineCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard engine.scope.number == namespace, engine.scope.owns(remote.key.receiverHash) else { throw .moved }
-        if let answer = engine.answers[remote.key, in: namespace], !change.injectedBugs.forgetsAnswers {
-            return .answered(answer)
+        var answer = try take(remote, in: engine, &change)
+        for follower in remote.decodedFollowers {
+            guard let next = try? take(follower, in: engine, &change) else { break }
+            answer.followers.append(next.encoded())
         }
+        return .answered(answer)
+    }
+
+    private func take(_ remote: RemoteMessage, in engine: ExecutionMachine, _ change: inout Change)
+        throws(ExecutionRejection) -> MessageAnswer
+    {
+        if let answer = engine.answers[remote.key, in: namespace], !change.injectedBugs.forgetsAnswers { return answer }
         guard sentMilliseconds >= engine.answers.watermark else { throw .outdated }
         try engine.answers.requireRoom()
         guard var answer = engine.deliveries.act(on: remote, &change) else {
@@ -39,7 +48,7 @@ extension ExecutionCommand.ReceiveMessage: EngineCommand {
         }
         answer.id = remote.key.id
         engine.answers.insert(StoredAnswer(namespace: namespace, key: remote.key, answer: answer))
-        return .answered(answer)
+        return answer
     }
 }
 
@@ -59,7 +68,7 @@ extension ExecutionCommand.AnswerMessages: EngineCommand {
             return .done
         }
         guard let sender = engine.lookUp(.index(run)) else { return .done }
-        for answer in answers {
+        for answer in answers.flatMap(\.withFollowers) {
             // The answer may be a repetition.
             guard let place = sender.outbox.remote.firstIndex(where: { $0.key.id == answer.id }) else { continue }
             let remote = sender.outbox.remote[place]

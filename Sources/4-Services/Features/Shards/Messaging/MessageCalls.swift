@@ -50,7 +50,7 @@ struct MessageCalls {
     ) {
         // A repeated batch needs entries only for its rest, so it ends in time even in a slow group.
         let engine = workflows.engine
-        if let known = engine.answers[command.remote.key, in: command.namespace],
+        if command.remote.followers.isEmpty, let known = engine.answers[command.remote.key, in: command.namespace],
             !workflows.node.configuration.injectedBugs.contains(.forgetsAnswers)
         {
             reached("a message from another shard arrives twice")

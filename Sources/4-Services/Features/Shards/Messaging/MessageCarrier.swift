@@ -8,8 +8,8 @@ import RaftoralWorkflows
 /// The leader keeps a `MessageLine` to each other shard of its spread namespaces, and tells it which runs have messages.
 ///
 /// - A message for another shard becomes remote. It gets an id and all that the receiver needs of the sender, and keeps
-///   both through resets and splits. The leader's `MessageLine` repeats it in batches. Only messages of one run to one
-///   workflow wait for each other.
+///   both through resets and splits. The leader's `MessageLine` repeats it in batches. Only messages to one workflow
+///   wait for each other.
 /// - `receive_message` stores its answer, and a repetition gets that. `moved` and a receiver that is not ready are no
 ///   answers. `answer_messages` removes the message, and records the event.
 /// - The receiver asks the sender's shard which answers it has applied, and deletes those by `forget_answers`.

@@ -132,7 +132,7 @@ final class MessageLine {
         let all =
             run == Self.features
             ? (workflows?.messageSources ?? []).flatMap { $0.openMessages(in: namespace) }
-            : engine.run(run)?.outbox.sendable ?? []
+            : engine.run(run)?.outbox.batches(engine.rules) ?? []
         let own = all.filter { range.contains($0.key.receiverHash) }
         guard let id = resumptions[run], let place = own.firstIndex(where: { $0.key.id == id }) else { return own }
         return Array(own[place...] + own[..<place])
@@ -179,7 +179,7 @@ final class MessageLine {
         for (run, count) in senders {
             let answers = rest.prefix(count).compactMap { $0.isEmpty ? nil : try? MessageAnswer(decoding: $0) }
             rest = rest.dropFirst(count)
-            counts.answered += UInt64(answers.count)
+            counts.answered += UInt64(answers.reduce(0) { $0 + 1 + $1.followers.count })
             counts.unanswered += UInt64(count - answers.count)
             guard !answers.isEmpty else {
                 reached("another shard puts off all messages of a sender")

@@ -150,6 +150,8 @@ final class RemoteMessageTests: XCTestCase {
                 request: .init(workflowExecution: .init(workflowID: far), request: .init(meta: .init(updateID: "u")))))
         there.pass(60_000)
         XCTAssertEqual(events("task", of: far), [])
+        XCTAssertEqual(
+            [here.run, there.run(far)].map { $0.wait(awaitedMessage: nil)?.cause }, [Wait.message, Wait.parent])
         settle()
         XCTAssertEqual(events("task", of: far), ["workflowTaskScheduled"])
     }

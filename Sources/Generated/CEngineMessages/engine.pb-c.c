@@ -14984,7 +14984,7 @@ const ProtobufCMessageDescriptor raftoral__engine__message_turns__descriptor =
   (ProtobufCMessageInit) raftoral__engine__message_turns__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__remote_message__field_descriptors[12] =
+static const ProtobufCFieldDescriptor raftoral__engine__remote_message__field_descriptors[13] =
 {
   {
     "key",
@@ -15130,6 +15130,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__remote_message__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "made_milliseconds",
+    403,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RemoteMessage, made_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__remote_message__field_indices_by_name[] = {
   9,   /* field[9] = awaited_family */
@@ -15138,6 +15150,7 @@ static const unsigned raftoral__engine__remote_message__field_indices_by_name[] 
   10,   /* field[10] = is_handed_over */
   7,   /* field[7] = is_sender_imported */
   0,   /* field[0] = key */
+  12,   /* field[12] = made_milliseconds */
   1,   /* field[1] = message */
   8,   /* field[8] = only_finds_child */
   5,   /* field[5] = priority */
@@ -15149,7 +15162,7 @@ static const ProtobufCIntRange raftoral__engine__remote_message__number_ranges[2
 {
   { 1, 0 },
   { 400, 9 },
-  { 0, 12 }
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__remote_message__descriptor =
 {
@@ -15159,7 +15172,7 @@ const ProtobufCMessageDescriptor raftoral__engine__remote_message__descriptor =
   "Raftoral__Engine__RemoteMessage",
   "raftoral.engine",
   sizeof(Raftoral__Engine__RemoteMessage),
-  12,
+  13,
   raftoral__engine__remote_message__field_descriptors,
   raftoral__engine__remote_message__field_indices_by_name,
   2,  raftoral__engine__remote_message__number_ranges,

@@ -7533,7 +7533,7 @@ const ProtobufCMessageDescriptor raftoral__get_node_report_response__descriptor 
   (ProtobufCMessageInit) raftoral__get_node_report_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[29] =
+static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[30] =
 {
   { "WAIT_REASON_UNSPECIFIED", "RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_NO_WORKER", "RAFTORAL__WAIT_REASON__WAIT_REASON_NO_WORKER", 1 },
@@ -7564,11 +7564,12 @@ static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[29]
   { "WAIT_REASON_QUOTA", "RAFTORAL__WAIT_REASON__WAIT_REASON_QUOTA", 157 },
   { "WAIT_REASON_HELD", "RAFTORAL__WAIT_REASON__WAIT_REASON_HELD", 160 },
   { "WAIT_REASON_IMPORT", "RAFTORAL__WAIT_REASON__WAIT_REASON_IMPORT", 161 },
+  { "WAIT_REASON_OTHER_SHARD", "RAFTORAL__WAIT_REASON__WAIT_REASON_OTHER_SHARD", 170 },
 };
 static const ProtobufCIntRange raftoral__wait_reason__value_ranges[] = {
-{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{160, 27},{0, 29}
+{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{160, 27},{170, 29},{0, 30}
 };
-static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[29] =
+static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[30] =
 {
   { "WAIT_REASON_ACTIVITY", 8 },
   { "WAIT_REASON_ACTIVITY_FAILS", 3 },
@@ -7587,6 +7588,7 @@ static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[
   { "WAIT_REASON_NO_WORKER", 1 },
   { "WAIT_REASON_OPERATION", 16 },
   { "WAIT_REASON_OPERATION_FAILS", 14 },
+  { "WAIT_REASON_OTHER_SHARD", 29 },
   { "WAIT_REASON_PAUSED", 9 },
   { "WAIT_REASON_QUEUED", 6 },
   { "WAIT_REASON_QUOTA", 26 },
@@ -7607,11 +7609,11 @@ const ProtobufCEnumDescriptor raftoral__wait_reason__descriptor =
   "WaitReason",
   "Raftoral__WaitReason",
   "raftoral",
-  29,
+  30,
   raftoral__wait_reason__enum_values_by_number,
-  29,
+  30,
   raftoral__wait_reason__enum_values_by_name,
-  6,
+  7,
   raftoral__wait_reason__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };

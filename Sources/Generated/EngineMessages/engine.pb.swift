@@ -5334,8 +5334,9 @@ public struct RemoteMessage: ComparedByEncoding {
         @usableFromInline var onlyFindsChild: Bool
         @usableFromInline var awaitedFamily: Optional<AwaitedFamily>
         @usableFromInline var isHandedOver: Bool
+        @usableFromInline var madeMilliseconds: Int64
         @usableFromInline var followers: [[UInt8]]
-        init(key: MessageKey, message: OutgoingMessage, receiverID: String, sender: ParentExecution, firstRunID: String, priority: [UInt8], versioning: RunVersioning?, isSenderImported: Bool, onlyFindsChild: Bool, awaitedFamily: AwaitedFamily?, isHandedOver: Bool, followers: [[UInt8]]) {
+        init(key: MessageKey, message: OutgoingMessage, receiverID: String, sender: ParentExecution, firstRunID: String, priority: [UInt8], versioning: RunVersioning?, isSenderImported: Bool, onlyFindsChild: Bool, awaitedFamily: AwaitedFamily?, isHandedOver: Bool, madeMilliseconds: Int64, followers: [[UInt8]]) {
             self.key = key
             self.message = message
             self.receiverID = receiverID
@@ -5347,6 +5348,7 @@ public struct RemoteMessage: ComparedByEncoding {
             self.onlyFindsChild = onlyFindsChild
             self.awaitedFamily = awaitedFamily
             self.isHandedOver = isHandedOver
+            self.madeMilliseconds = madeMilliseconds
             self.followers = followers
         }
     }
@@ -5406,18 +5408,22 @@ public struct RemoteMessage: ComparedByEncoding {
         _read { yield _fields.isHandedOver }
         _modify { _own(); yield &_fields.isHandedOver }
     }
+    @inlinable public var madeMilliseconds: Int64 {
+        _read { yield _fields.madeMilliseconds }
+        _modify { _own(); yield &_fields.madeMilliseconds }
+    }
     /// RemoteMessage. Only on the way: further signals for the same run, in order.
     @inlinable public var followers: [[UInt8]] {
         _read { yield _fields.followers }
         _modify { _own(); yield &_fields.followers }
     }
 
-    public init(key: MessageKey, message: OutgoingMessage, receiverID: String = "", sender: ParentExecution, firstRunID: String = "", priority: [UInt8] = [], versioning: RunVersioning? = nil, isSenderImported: Bool = false, onlyFindsChild: Bool = false, awaitedFamily: AwaitedFamily? = nil, isHandedOver: Bool = false, followers: [[UInt8]] = []) {
-        _fields = Fields(key: key, message: message, receiverID: receiverID, sender: sender, firstRunID: firstRunID, priority: priority, versioning: versioning, isSenderImported: isSenderImported, onlyFindsChild: onlyFindsChild, awaitedFamily: awaitedFamily, isHandedOver: isHandedOver, followers: followers)
+    public init(key: MessageKey, message: OutgoingMessage, receiverID: String = "", sender: ParentExecution, firstRunID: String = "", priority: [UInt8] = [], versioning: RunVersioning? = nil, isSenderImported: Bool = false, onlyFindsChild: Bool = false, awaitedFamily: AwaitedFamily? = nil, isHandedOver: Bool = false, madeMilliseconds: Int64 = 0, followers: [[UInt8]] = []) {
+        _fields = Fields(key: key, message: message, receiverID: receiverID, sender: sender, firstRunID: firstRunID, priority: priority, versioning: versioning, isSenderImported: isSenderImported, onlyFindsChild: onlyFindsChild, awaitedFamily: awaitedFamily, isHandedOver: isHandedOver, madeMilliseconds: madeMilliseconds, followers: followers)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(key: _fields.key, message: _fields.message, receiverID: _fields.receiverID, sender: _fields.sender, firstRunID: _fields.firstRunID, priority: _fields.priority, versioning: _fields.versioning, isSenderImported: _fields.isSenderImported, onlyFindsChild: _fields.onlyFindsChild, awaitedFamily: _fields.awaitedFamily, isHandedOver: _fields.isHandedOver, followers: _fields.followers) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(key: _fields.key, message: _fields.message, receiverID: _fields.receiverID, sender: _fields.sender, firstRunID: _fields.firstRunID, priority: _fields.priority, versioning: _fields.versioning, isSenderImported: _fields.isSenderImported, onlyFindsChild: _fields.onlyFindsChild, awaitedFamily: _fields.awaitedFamily, isHandedOver: _fields.isHandedOver, madeMilliseconds: _fields.madeMilliseconds, followers: _fields.followers) }
 }
 
 extension RemoteMessage: ProtobufMessage {
@@ -5446,11 +5452,13 @@ extension RemoteMessage: ProtobufMessage {
             onlyFindsChild: raw.pointee.only_finds_child != 0,
             awaitedFamily: try FieldReader.message(raw.pointee.awaited_family),
             isHandedOver: raw.pointee.is_handed_over != 0,
+            madeMilliseconds: raw.pointee.made_milliseconds,
             followers: try FieldReader.list(raw.pointee.n_followers, raw.pointee.followers) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.madeMilliseconds != 0 { writer.varint(403, UInt64(truncatingIfNeeded: self.madeMilliseconds)) }
         for element in self.followers.reversed() { writer.bytes(402, element) }
         if self.isHandedOver { writer.varint(401, self.isHandedOver ? 1 : 0) }
         if let value = self.awaitedFamily { do { let mark = writer.count; value.write(to: &writer); writer.header(400, since: mark) } }

@@ -27,6 +27,8 @@ public enum WaitReason: ProtobufEnum {
     case messageLimit
     /// An import or an export holds the run.
     case held
+    /// A message to another shard has no answer, or a parent there does not confirm its child.
+    case otherShard
     /// Only of problems.
     /// an import that is unfinished.
     case `import`
@@ -94,6 +96,7 @@ public enum WaitReason: ProtobufEnum {
         case 157: self = .quota
         case 160: self = .held
         case 161: self = .`import`
+        case 170: self = .otherShard
         default: self = .unrecognized(rawValue)
         }
     }
@@ -129,6 +132,7 @@ public enum WaitReason: ProtobufEnum {
         case .quota: 157
         case .held: 160
         case .`import`: 161
+        case .otherShard: 170
         case .unrecognized(let number): number
         }
     }

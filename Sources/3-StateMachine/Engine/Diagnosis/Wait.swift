@@ -11,11 +11,12 @@ package struct Wait: Sendable {
         case workflowPaused = 95
         case messageLimit = 150
         case held = 180
+        case otherShard = 400
 
         /// Whether runs that wait for this are stuck, or become so with time.
         package var mayBeStuck: Bool {
             rawValue <= Self.activityFails.rawValue || self == .queuedOperation || self == .operationFails
-                || self == .messageLimit || self == .held
+                || self == .messageLimit || self == .held || self == .otherShard
         }
     }
 
@@ -24,6 +25,8 @@ package struct Wait: Sendable {
     package static let timeout = "timeout"
     package static let codec = "codec"
     package static let runningLimit = "running workflows"
+    package static let parent = "parent"
+    package static let message = "message"
 
     // Runs with the same values of these, and of the same type, are counted together.
     package var kind: Kind
@@ -97,6 +100,7 @@ extension Execution {
         if let task = workflowTask.pending {
             return Wait(kind: .workflowTask, queue: queue, sinceMilliseconds: task.startedMilliseconds)
         }
+        if let wait = waitForOtherShard(in: queue) { return wait }
         if state.firstTaskMilliseconds > 0 {
             return Wait(kind: .delayedStart, queue: queue, untilMilliseconds: state.firstTaskMilliseconds)
         }

@@ -48,7 +48,7 @@ struct Explanation {
             switch reason {
             case .noWorker: group.cause.isEmpty ? [queue] : [queue, cause]
             case .backlog: [queue]
-            case .held: [cause]
+            case .held, .otherShard: [cause]
             case .limit: [group.kind == .admission ? type : queue, cause]
             case .workflowTaskFails, .messageLimit: [type, cause]
             case .activityFails, .operationFails: [(WaitColumn.activity.rawValue, group.activity), cause]
@@ -135,6 +135,12 @@ struct Explanation {
         case .messageLimit:
             return "\(type) waits for a signal or an update, but has reached the limit of \(group.cause) for one run."
         case .held: return ofHold.summary
+        case .otherShard:
+            return group.cause == Wait.parent
+                ? "The parent \"\(name)\" in another shard has not confirmed the start of its child."
+                : "A message to \"\(name)\" in another shard has no answer."
+        case .queued where group.kind == .otherShard:
+            return "\(group.cause == Wait.parent ? "its parent" : "workflow") \(name) in another shard"
         case .operation: return "operation \(name)"
         case .queued where group.kind == .queuedOperation: return "a handler of \(endpoint)"
         case .queued: return group.kind == .admission ? name : "a worker of \(queue)"
@@ -180,6 +186,11 @@ struct Explanation {
             return
                 "Cancel, reset or terminate these workflows. Change their code to continue as new before it reaches the limit."
         case .held: return ofHold.remedy
+        case .otherShard:
+            return "Check the groups with 'raftoral group list', and the network between their leaders. "
+                + (group.cause == Wait.parent
+                    ? "If a group was recovered, terminate the child and repair its parent."
+                    : "The receiver may also be held.")
         case .limit where isBehindDeadlock:
             return
                 "The limit has a deadlock, so waiting may not help: raise it, or end the runs that 'raftoral status' names."

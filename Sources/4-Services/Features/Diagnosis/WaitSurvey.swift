@@ -138,11 +138,11 @@ struct WaitSurvey {
         for (place, entry) in entries.enumerated() where unpolledVersions[entry.group.id] == nil {
             if entry.group.isQueued, let task = oldest[QueueName(entry.group)] {
                 entries[place].reason = reason(in: QueueName(entry.group), since: task.sinceMilliseconds)
-            } else if entry.group.kind == .admission || entry.group.kind == .queuedOperation,
+            } else if let overdue = WaitReason(overdue: entry.group.kind),
                 let since = entry.oldest?.sinceMilliseconds, pollers.hasLeader,
                 pollers.nowMilliseconds &- since > Self.queuedMillisecondsMax
             {
-                entries[place].reason = entry.group.kind == .admission ? .limit : .noHandler
+                entries[place].reason = overdue
             }
         }
     }
@@ -172,7 +172,7 @@ extension WaitGroup {
 extension WaitReason {
     static let stuck: [WaitReason] = [
         .noWorker, .workflowTaskFails, .activityFails, .backlog, .limit, .operationFails, .noHandler, .messageLimit,
-        .held,
+        .held, .otherShard,
     ]
     static let all =
         stuck + [.queued, .workflowTask, .activity, .paused, .child, .timer, .delayedStart, .signal]
@@ -182,7 +182,7 @@ extension WaitReason {
     init(_ kind: Wait.Kind) {
         self =
             switch kind {
-            case .queuedWorkflowTask, .queuedActivity, .admission, .queuedOperation: .queued
+            case .queuedWorkflowTask, .queuedActivity, .admission, .queuedOperation, .otherShard: .queued
             case .workflowTaskFails: .workflowTaskFails
             case .activityFails: .activityFails
             case .workflowTask: .workflowTask
@@ -198,6 +198,16 @@ extension WaitReason {
             case .held: .held
             case .messageLimit: .messageLimit
             }
+    }
+
+    /// Nil unless time alone makes such a wait stuck.
+    fileprivate init?(overdue kind: Wait.Kind) {
+        switch kind {
+        case .admission: self = .limit
+        case .queuedOperation: self = .noHandler
+        case .otherShard: self = .otherShard
+        default: return nil
+        }
     }
 
     var isStuck: Bool { Self.stuck.contains(self) }

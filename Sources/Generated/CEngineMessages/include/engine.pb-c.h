@@ -3102,6 +3102,7 @@ struct  Raftoral__Engine__RemoteMessage
    * the run of a reset has a copy of this start, and confirms or ends the child
    */
   protobuf_c_boolean is_handed_over;
+  int64_t made_milliseconds;
   /*
    * RemoteMessage. Only on the way: further signals for the same run, in order
    */
@@ -3110,7 +3111,7 @@ struct  Raftoral__Engine__RemoteMessage
 };
 #define RAFTORAL__ENGINE__REMOTE_MESSAGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__remote_message__descriptor) \
-    , NULL, NULL, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, 0, 0, NULL, 0, 0,NULL }
+    , NULL, NULL, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, 0, 0, NULL, 0, 0, 0,NULL }
 
 
 /*

@@ -109,6 +109,10 @@ typedef enum _Raftoral__WaitReason {
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_HELD = 160,
   /*
+   * a message to another shard has no answer, or a parent there does not confirm its child
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_OTHER_SHARD = 170,
+  /*
    * Only of problems.
    */
   /*

@@ -7,6 +7,20 @@ import RaftoralTemporalMessages
 extension Execution {
     /// Signals and updates do not end this wait, and a retry inherits it.
     package var awaitsParent: Bool { state.parent?.isUnconfirmed == true }
+
+    /// Nil unless the run waits for its parent, or for the answer to a message of its code.
+    func waitForOtherShard(in queue: String) -> Wait? {
+        if awaitsParent, let parent = state.parent {
+            return Wait(
+                kind: .otherShard, queue: queue, cause: Wait.parent, sinceMilliseconds: state.startedMilliseconds,
+                name: parent.execution.workflowID)
+        }
+        return outbox.remote.first { $0.message.initiatedEventID > 0 && $0.madeMilliseconds > 0 }.map {
+            Wait(
+                kind: .otherShard, queue: queue, cause: Wait.message, sinceMilliseconds: $0.madeMilliseconds,
+                name: $0.receiverID)
+        }
+    }
 }
 
 extension OutboxPart {

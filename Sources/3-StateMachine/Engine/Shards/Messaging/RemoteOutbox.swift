@@ -53,6 +53,7 @@ extension OutboxPart {
             key: MessageKey(id: change.makeMessageID(), senderHash: run.workflowHash, receiverHash: hash),
             message: message, sender: run.asSender(of: message), firstRunID: run.state.firstRunID)
         if case .workflow(let id)? = message.content.flatMap(receiver(of:)) { remote.receiverID = id }
+        if change.rules.ordersMessagesOfRuns { remote.madeMilliseconds = change.now }
         if case .signal? = message.content { remote.awaitedFamily = run.reset.awaitedFamily }
         if case .loan(let local)? = message.content {
             guard let loan = run.slot.makeRemote(local, change) else { return nil }

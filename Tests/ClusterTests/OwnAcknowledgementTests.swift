@@ -20,7 +20,7 @@ final class OwnAcknowledgementTests: XCTestCase {
         var unwritten: [Message] = []
         func turn() { group.takeTurn(now: 0) { unwritten += $0.writes } }
         func step(_ message: Message) {
-            group.step(message, milliseconds: 1)
+            group.step(message) { _ in EntryTime(workflows: 1, log: 1) }
             turn()
         }
         func acknowledged(_ node: NodeID) throws -> LogIndex {

@@ -183,18 +183,24 @@ final class PendingTests: XCTestCase {
         let origin = ProposalID(node: 3, incarnation: 7, sequence: 9)
         var data = ProposalEnvelope.encode(payload: [1, 2, 3], origin: origin)
         XCTAssertEqual(data.count, ProposalEnvelope.byteCount + 3)
-        ProposalEnvelope.stamp(&data, timeMilliseconds: -5)
+        ProposalEnvelope.stamp(&data, EntryTime(workflows: -5, log: -5))
         let envelope = try ProposalEnvelope(decoding: data)
-        XCTAssertEqual(envelope.timeMilliseconds, -5)
+        XCTAssertEqual(envelope.time, EntryTime(workflows: -5, log: -5))
         XCTAssertEqual(envelope.origin, origin)
         XCTAssertEqual(Array(envelope.payload), [1, 2, 3])
         for count in 0..<ProposalEnvelope.byteCount {
             var cut = Array(data.prefix(count))
             XCTAssertThrowsError(try ProposalEnvelope(decoding: cut))
-            ProposalEnvelope.stamp(&cut, timeMilliseconds: 1)
+            ProposalEnvelope.stamp(&cut, EntryTime(workflows: 1, log: 2))
             XCTAssertEqual(cut, Array(data.prefix(count)), "what is no envelope is not stamped")
         }
-        data[0] = 2
+        for log: Int64 in [8, 9, 7] {
+            ProposalEnvelope.stamp(&data, EntryTime(workflows: 7, log: log))
+            XCTAssertEqual(try ProposalEnvelope(decoding: data).time, EntryTime(workflows: 7, log: log))
+            XCTAssertEqual(try ProposalEnvelope(decoding: data).payload, [1, 2, 3])
+            XCTAssertEqual(data[0], log == 7 ? 1 : 2)
+        }
+        data[0] = 3
         XCTAssertThrowsError(try ProposalEnvelope(decoding: data))
     }
 

@@ -57,7 +57,7 @@ final class StoreBoundTests: XCTestCase {
         let origin = ProposalID(node: 1, incarnation: 1, sequence: sequence)
         let data = ProposalEnvelope.encode(payload: [UInt8](repeating: 0, count: 100), origin: origin)
         group.proposals.add(sequence, data, expires: 1_000) { _ in }
-        group.submitProposals(now: 1, milliseconds: 1)
+        group.submitProposals(now: 1, time: EntryTime(workflows: 1, log: 1))
         try settle(group)
     }
 

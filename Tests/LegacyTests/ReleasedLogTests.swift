@@ -48,7 +48,7 @@ final class ReleasedLogTests: XCTestCase {
         return try entries.flatMap { entry in
             let envelope = try ProposalEnvelope(decoding: Array(entry.data))
             let applied = AppliedEntry(
-                index: LogIndex(entry.index), timeMilliseconds: envelope.timeMilliseconds,
+                index: LogIndex(entry.index), timeMilliseconds: envelope.time.workflows,
                 origin: envelope.origin)
             let proposal = ProposedCommand(nil)
             XCTAssertTrue(machine.apply(envelope.payload, applied, proposal: proposal))

@@ -42,6 +42,10 @@ final class FormerFailureTests: XCTestCase {
         4 1000 start b plain refuse tell a idle,continue
         5 2900 signal b current tell a idle
         """,
+        "a wrong clock separates the groups": """
+        nodes 1 shards 2 archive false
+        1 0 wrongClock 2 3600
+        """,
     ]
 
     func testNoneBreaksARule() throws {

@@ -120,22 +120,21 @@ final class RoutingTests: ClusterOfGroups {
         XCTAssertNil(groups.beginWait(for: .firstWorkflows, byteCount: 5_000))
     }
 
-    func test_aGroupAdvancesItsClockByASecondAndOtherwiseWaits() throws {
+    func test_aLogReachesAnyTimeWhileItsClockAdvancesByAtMostASecond() throws {
         try addSpares(1)
-        let machine = try leader()
-        let group = try XCTUnwrap(machine.node?.cluster.group)
-        func reach(ahead: Int64) -> (wait: Nanoseconds, isReached: Bool) {
-            let (time, begun) = (group.milliseconds + ahead, world.now)
+        let (leader, follower) = (try leader(), try XCTUnwrap(machines.first { !isLeader($0) }))
+        let leading = try XCTUnwrap(leader.node?.cluster.group)
+        for (machine, ahead, step) in [(leader, 900, 900.0), (leader, 3_000, 0), (follower, 3_600_000, 0)] {
+            let group = try XCTUnwrap(machine.node?.cluster.group)
+            let (before, begun) = (leading.milliseconds, world.now)
             var isReached: Bool?
-            machine.loop.deliver { group.reach(time) { isReached = (try? $0.get()) != nil } }
+            machine.loop.deliver { group.reach(before + Int64(ahead)) { isReached = (try? $0.get()) != nil } }
             waitUntil("the wait ends") { isReached != nil }
-            XCTAssertEqual(isReached, group.newestMilliseconds >= time)
-            return (world.now - begun, isReached == true)
+            XCTAssertEqual(isReached, true)
+            XCTAssertGreaterThanOrEqual(group.newestMilliseconds, before + Int64(ahead))
+            XCTAssertLessThan(world.now - begun, .milliseconds(200))
+            XCTAssertEqual(Double(leading.milliseconds - before), step, accuracy: 200)
         }
-        XCTAssertLessThan(reach(ahead: 900).wait, .milliseconds(200))
-        XCTAssertEqual(group.node.clockSkewMilliseconds, 0)
-        XCTAssertEqual(Double(reach(ahead: 3_000).wait), 2e9, accuracy: 3e8)
-        XCTAssertFalse(reach(ahead: 3_600_000).isReached)
-        XCTAssertEqual(Double(group.node.clockSkewMilliseconds), 3_600_000, accuracy: 100)
+        XCTAssertEqual(Double(leading.leadMilliseconds), 3_600_000, accuracy: 200)
     }
 }

@@ -223,6 +223,8 @@ final class TestGroup: Group {
     let isRemoved = false
     var leader: NodeID { isLeader ? 1 : 2 }
     var milliseconds: Int64 { clock.wallMilliseconds }
+    var logMilliseconds: Int64 { milliseconds }
+    let leadMilliseconds: Int64 = 0
     var proposalCount: Int { log.count - Int(appliedIndex.rawValue) + deferred.count }
 
     func isMember(_ node: NodeID) -> Bool { members.contains(node) }

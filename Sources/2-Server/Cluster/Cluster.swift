@@ -245,7 +245,7 @@ public final class Cluster {
         catchUps.advance()
         for group in groups {
             if group === localGroup.raft { localGroup.runDeferred(isWriting: writes.state == .writing) }
-            group.submitProposals(now: now, milliseconds: time.stampMilliseconds(for: group))
+            group.submitProposals(now: now, time: time.stamp(for: group))
             group.askForReads(now: now)
         }
         for group in groups { group.takeTurn(now: now) { carryOut($0, of: group) } }
@@ -296,7 +296,7 @@ public final class Cluster {
                 continue
             }
             if message.kind == .snapshot, snapshotReceiver.takesCareOf(message, group) { continue }
-            group.step(message, milliseconds: time.stampMilliseconds(for: group))
+            group.step(message) { time.stamp(for: group, notBefore: $0) }
         }
     }
 
@@ -307,11 +307,11 @@ public final class Cluster {
         message.entries = proposals.entries.filter { entry in
             let isKept =
                 disk.refusal(ofByteCount: byteCount + entry.data.count, in: group) == nil
-                || disk.mayUseReserve(entry.data.dropFirst(ProposalEnvelope.byteCount), in: group)
+                || disk.mayUseReserve(ProposalEnvelope.payload(of: entry.data), in: group)
             if isKept { byteCount += entry.data.count }
             return isKept
         }
-        if !message.entries.isEmpty { group.step(message, milliseconds: time.stampMilliseconds(for: group)) }
+        if !message.entries.isEmpty { group.step(message) { time.stamp(for: group, notBefore: $0) } }
     }
 
     /// A message that finds no capacity is dropped; Raft sends it again.

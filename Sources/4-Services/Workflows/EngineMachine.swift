@@ -134,12 +134,17 @@ package final class EngineMachine: StateMachine {
         return turn == .closed
     }
 
+    private func recordLead(of entry: AppliedEntry) {
+        if entry.leadMilliseconds > 0 { engine.aheadMilliseconds = entry.logMilliseconds }
+    }
+
     /// Returns false if the entry is for the engine. A command after the stop has no effect, and its proposer gets no result.
     private func applyToFence(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry) -> Bool {
         var content = FenceEntry(payload)
         let isStopped = fence.stop != nil && !injectedBugs.contains(.stopsOnlyOneNode)
         guard content != nil || isStopped else { return false }
         if isStopped { waiting = [] }
+        recordLead(of: entry)
         // The later incarnation may serve without a lease, and has had no reason to record that.
         if case .renewal? = content, engine.proposals.isSuperseded(entry.origin) { content = nil }
         if fence.apply(content, entry) { hasUrgentChange = true }
@@ -154,6 +159,7 @@ package final class EngineMachine: StateMachine {
     }
 
     private func apply(_ content: ProposedCommand.Content, _ entry: AppliedEntry, _ proposed: ProposedCommand?) {
+        recordLead(of: entry)
         fatalEntries.willApply(content, entry, to: engine)
         defer { fatalEntries.didApply() }
         guard fatalEntries.skips(entry) else { return perform(content, entry, proposed) }
@@ -303,6 +309,8 @@ package final class EngineMachine: StateMachine {
     }
 
     package var newestMilliseconds: Int64 { max(engine.newestMilliseconds, fence.newestMilliseconds) }
+    package var logMilliseconds: Int64 { max(engine.logMilliseconds, fence.newestMilliseconds) }
+    package var keepsTwoTimes: Bool { engine.rules.level >= Version.guaranteesLevel }
     package var recognisedProposalCount: UInt64 { engine.recognisedProposalCount }
 
     package func begin(level: UInt32, milliseconds: Int64, random: inout SeededRandom) {

@@ -6607,7 +6607,7 @@ const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor =
   (ProtobufCMessageInit) raftoral__engine__announce_query__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[9] =
 {
   {
     "level",
@@ -6705,11 +6705,24 @@ static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "log_milliseconds",
+    311,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MachineState, log_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__machine_state__field_indices_by_name[] = {
   1,   /* field[1] = highest_namespace */
   6,   /* field[6] = lacks_default */
   0,   /* field[0] = level */
+  8,   /* field[8] = log_milliseconds */
   2,   /* field[2] = newest_forgotten */
   5,   /* field[5] = origins */
   3,   /* field[3] = rewound_index */
@@ -6722,7 +6735,7 @@ static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[4 
   { 4, 1 },
   { 210, 4 },
   { 310, 7 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
 {
@@ -6732,7 +6745,7 @@ const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
   "Raftoral__Engine__MachineState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MachineState),
-  8,
+  9,
   raftoral__engine__machine_state__field_descriptors,
   raftoral__engine__machine_state__field_indices_by_name,
   4,  raftoral__engine__machine_state__number_ranges,

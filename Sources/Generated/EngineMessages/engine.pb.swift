@@ -932,8 +932,11 @@ public struct MachineState: ComparedByEncoding {
     public var watermarkMilliseconds: Int64
     /// The namespace `default` is in another group.
     public var lacksDefault: Bool
+    /// From protocol level 9 on.
+    /// the log's time at the last entry where it was ahead of that of the workflows.
+    public var logMilliseconds: Int64
 
-    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], watermarkMilliseconds: Int64 = 0, lacksDefault: Bool = false) {
+    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], watermarkMilliseconds: Int64 = 0, lacksDefault: Bool = false, logMilliseconds: Int64 = 0) {
         self.level = level
         self.highestNamespace = highestNamespace
         self.newestForgotten = newestForgotten
@@ -942,6 +945,7 @@ public struct MachineState: ComparedByEncoding {
         self.origins = origins
         self.watermarkMilliseconds = watermarkMilliseconds
         self.lacksDefault = lacksDefault
+        self.logMilliseconds = logMilliseconds
     }
 }
 
@@ -967,11 +971,13 @@ extension MachineState: ProtobufMessage {
             split: try FieldReader.message(raw.pointee.split),
             origins: try FieldReader.list(raw.pointee.n_origins, raw.pointee.origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.MachineState.origins") },
             watermarkMilliseconds: raw.pointee.watermark_milliseconds,
-            lacksDefault: raw.pointee.lacks_default != 0)
+            lacksDefault: raw.pointee.lacks_default != 0,
+            logMilliseconds: raw.pointee.log_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.logMilliseconds != 0 { writer.varint(311, UInt64(truncatingIfNeeded: self.logMilliseconds)) }
         if self.watermarkMilliseconds != 0 { writer.varint(310, UInt64(truncatingIfNeeded: self.watermarkMilliseconds)) }
         if self.lacksDefault { writer.varint(212, self.lacksDefault ? 1 : 0) }
         for element in self.origins.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(211, since: mark) } }

@@ -491,7 +491,7 @@ public struct GroupSummary: WireMessage {
     /// Of its leader's state store.
     public var storedByteCount: UInt64
     public var entriesPerSecond: UInt64
-    /// By which another group's time is ahead, if calls wait for that.
+    /// By which another group's time is ahead.
     public var clockSkewMilliseconds: Int64
     /// None unless a split makes or made this group.
     public var split: Optional<SplitProgress>

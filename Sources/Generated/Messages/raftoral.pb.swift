@@ -1031,12 +1031,15 @@ public struct ProbeGroupResponse: WireMessage {
     public var leaderNodeID: NodeID
     /// It has a leader, has caught up, and has its lease.
     public var isFit: Bool
+    /// The present time of its log; 0: unknown.
+    public var logMilliseconds: Int64
 
-    public init(clusterID: String = "", groupID: GroupID = 0, leaderNodeID: NodeID = 0, isFit: Bool = false) {
+    public init(clusterID: String = "", groupID: GroupID = 0, leaderNodeID: NodeID = 0, isFit: Bool = false, logMilliseconds: Int64 = 0) {
         self.clusterID = clusterID
         self.groupID = groupID
         self.leaderNodeID = leaderNodeID
         self.isFit = isFit
+        self.logMilliseconds = logMilliseconds
     }
 }
 
@@ -1058,11 +1061,13 @@ extension ProbeGroupResponse: ProtobufMessage {
             clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.ProbeGroupResponse.cluster_id"),
             groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.ProbeGroupResponse.group_id"),
             leaderNodeID: try FieldReader.identifier(raw.pointee.leader_node_id, "raftoral.ProbeGroupResponse.leader_node_id"),
-            isFit: raw.pointee.is_fit != 0)
+            isFit: raw.pointee.is_fit != 0,
+            logMilliseconds: raw.pointee.log_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.logMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.logMilliseconds)) }
         if self.isFit { writer.varint(4, self.isFit ? 1 : 0) }
         if self.leaderNodeID.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.leaderNodeID.rawValue)) }
         if self.groupID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }

@@ -133,7 +133,7 @@ final class ChainReplay {
         guard index >= object.header.first else { return false }
         header = object.header
         guard index == object.header.last else {
-            let before = max(milliseconds, store.machine.newestMilliseconds)
+            let before = max(milliseconds, store.machine.logMilliseconds)
             milliseconds = object.entries.prefix { $0.index <= index }.reduce(before) { max($0, $1.point.milliseconds) }
             return false
         }

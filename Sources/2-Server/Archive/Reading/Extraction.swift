@@ -31,6 +31,9 @@ package enum Extraction {
             replayer throws(ArchiveError) in
             replayer.onEvent = onEvent
             let point = try await replayer.reach(target)
+            if let time = replayer.machine?.newestTime, time.log - time.workflows >= 2_000 {
+                onEvent(.lead(milliseconds: time.log - time.workflows))
+            }
             try await replayer.flush()
             await replayer.close()
             let (path, info, schema) = (replayer.storePath, info(of: replayer, chain, cut), machines.schema)

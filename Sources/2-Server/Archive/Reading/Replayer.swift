@@ -20,6 +20,8 @@ package enum ReplayEvent: Sendable {
     case belowFloor
     /// This other version of the program has applied the next entries in the cluster.
     case otherProgram(String)
+    /// At the target, the archive's time is so far ahead of the group's clock.
+    case lead(milliseconds: Int64)
 }
 
 /// Keeps the state store in a directory at the state that a chain describes. It begins with an image, or with the store that it

@@ -92,7 +92,9 @@ package final class Archiver: GroupService {
 
     private func prune(keeping milliseconds: UInt64) async throws(ArchiveError) {
         let pruner = Pruner(chain) { [self] _ in node.phase == .running && group.isLeader && log.successor == nil }
-        var oldest = (log.end?.lastMilliseconds ?? 0) - Int64(clamping: milliseconds)
+        // A jump of the log's time makes nothing older, so the span grows by it, to at most twice its length.
+        let span = Int64(clamping: milliseconds)
+        var oldest = max(0, (log.end?.lastMilliseconds ?? 0) - min(group.leadMilliseconds, span)) - span
         if group.id != .firstWorkflows || log.end?.branches.isEmpty == false {
             let chains = GroupChains(chain)
             try await chains.refresh()

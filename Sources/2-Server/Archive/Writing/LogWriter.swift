@@ -144,7 +144,7 @@ final class LogWriter {
     private func didReach(_ link: ObjectHeader) {
         (end, endAt, lackingIndex, lackingSince) = (link, node.clock.now, nil, nil)
         guard mayWrite, link.last <= source.lastIndex else { return }
-        let age = link.lastMilliseconds == 0 ? 0 : UInt64(clamping: group.milliseconds - link.lastMilliseconds)
+        let age = link.lastMilliseconds == 0 ? 0 : UInt64(clamping: group.logMilliseconds - link.lastMilliseconds)
         node.archive.advance(to: link.last, ageMilliseconds: age)
         node.requestTurn()
     }

@@ -164,7 +164,7 @@ package final class ArchiveSource {
         var result = Result<MadeImage, StorageError>.failure(.closed)
         let image = ImageMaking(
             stores: stores, group: group.id, path: path,
-            progress: { [group] _ in milliseconds = milliseconds ?? group.newestMilliseconds })
+            progress: { [group] _ in milliseconds = milliseconds ?? group.newestTime.log })
         await completed { (done: @escaping (()) -> Void) in
             image.start {
                 result = $0
@@ -175,7 +175,7 @@ package final class ArchiveSource {
         let made = try result.get()
         made.file.pieceByteCountMax = partByteCountMax
         made.file.bytesPerSecondMax = min(node.limits.node.backupBytesPerSecondMax, Self.uploadBytesPerSecondMax)
-        return LocalImage(head: made.head, milliseconds: milliseconds ?? group.newestMilliseconds, file: made.file)
+        return LocalImage(head: made.head, milliseconds: milliseconds ?? group.newestTime.log, file: made.file)
     }
 }
 

@@ -84,7 +84,7 @@ extension Message {
     /// The part of these proposals that an overloaded leader still takes.
     var onlyFenceEntries: Message {
         var message = self
-        message.entries = entries.filter { FenceEntry($0.data.dropFirst(ProposalEnvelope.byteCount)) != nil }
+        message.entries = entries.filter { FenceEntry(ProposalEnvelope.payload(of: $0.data)) != nil }
         return message
     }
 }

@@ -34,7 +34,7 @@ struct ClusterClock {
     /// ever differ by, and too little for a heartbeat that was held up to matter.
     private static let followedShare: Int64 = 8
     /// The year 2200. Times beyond it count as this: they would overflow in nanoseconds.
-    private static let millisecondsMax: Int64 = 7_258_118_400_000
+    static let millisecondsMax: Int64 = 7_258_118_400_000
 
     init(slewPartsPerMillionMax: UInt64) { slewPartsPerMillion = Int64(clamping: slewPartsPerMillionMax) }
 

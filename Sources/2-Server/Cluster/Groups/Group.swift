@@ -14,6 +14,10 @@ package protocol Group: AnyObject {
     var leadingSince: Nanoseconds { get }
     /// The cluster's time in Unix milliseconds, for what is proposed now. Meaningful on the leader only.
     var milliseconds: Int64 { get }
+    /// `EntryTime.log` for what is proposed now. A follower estimates it.
+    var logMilliseconds: Int64 { get }
+    /// How far the log's time was ahead of that of the workflows, at the newest entry.
+    var leadMilliseconds: Int64 { get }
     var appliedIndex: LogIndex { get }
     /// The newest time in the log, as far as this node has it.
     var newestMilliseconds: Int64 { get }

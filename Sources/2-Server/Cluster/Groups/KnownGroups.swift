@@ -72,6 +72,8 @@ final class KnownGroups: GroupDirectory {
     var clusterID: String { local.node.clusterID }
     var ownGroup: GroupID? { local.servesOwnGroup ? local.id : nil }
     var leader: NodeID { local.leader }
+    var isLeader: Bool { local.isLeader }
+    var logMilliseconds: Int64 { local.knowsTime && local.servesOwnGroup ? local.logMilliseconds : 0 }
     var newestMilliseconds: Int64 { local.newestMilliseconds }
 
     var obstacle: String? {
@@ -82,6 +84,13 @@ final class KnownGroups: GroupDirectory {
     var lastSplit: (group: GroupID, isFrozen: Bool)? {
         guard let split = local.raft.machine.split, split.phase != .aborted else { return nil }
         return (split.plan, split.phase == .frozen)
+    }
+
+    func follow(logMilliseconds other: Int64) {
+        guard isLeader, local.raft.machine.keepsTwoTimes,
+            other > local.logMilliseconds + ClusterTime.raiseMillisecondsMax
+        else { return }
+        local.reach(other) { _ in }
     }
 
     func reach(_ milliseconds: Int64, completion: @escaping (Result<Void, CommandError>) -> Void) {

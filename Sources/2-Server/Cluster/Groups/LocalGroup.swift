@@ -42,9 +42,12 @@ final class LocalGroup: Group, RoutedGroup {
     var term: Term { raft.core.term }
     var leadingSince: Nanoseconds { raft.leadingSince }
     var milliseconds: Int64 { time.stampMilliseconds(for: raft) }
-    var estimatedMilliseconds: Int64 { max(time.estimatedMilliseconds(for: raft), newestMilliseconds) }
+    var logMilliseconds: Int64 { max(time.estimate(for: raft).log, newestMilliseconds) }
+    var leadMilliseconds: Int64 { raft.newestTime.log &- raft.newestTime.workflows }
+    /// Until then, `logMilliseconds` comes from this node's time of day.
+    var knowsTime: Bool { time.clock.isKnown }
     var appliedIndex: LogIndex { raft.appliedIndex }
-    var newestMilliseconds: Int64 { max(raft.newestMilliseconds, raft.machine.newestMilliseconds) }
+    var newestMilliseconds: Int64 { max(raft.newestTime.log, raft.machine.logMilliseconds) }
     var protocolLevel: UInt32 { peers.membership.state.protocolLevel }
     /// Whether calls may be answered from this replica. One that has missed a committed split still has namespaces that are gone.
     var servesOwnGroup: Bool {
@@ -87,6 +90,13 @@ final class LocalGroup: Group, RoutedGroup {
         if !isHeldUp(payload, completion) { add(payload, proposal, completion: completion) }
     }
 
+    /// Adds an entry that changes nothing but the time.
+    func replicateTime(notBefore: Int64, completion: @escaping CallerAnswer.Completion) {
+        let payload = raft.machine.payload(for: .time)
+        if let error = obstacle(toProposing: payload, .max) { return completion(.failure(error)) }
+        if !isHeldUp(payload, completion) { add(payload, nil, notBefore: notBefore, completion: completion) }
+    }
+
     /// Only the simulator has an observer.
     private func isHeldUp(_ payload: [UInt8], _ answer: @escaping CallerAnswer.Completion) -> Bool {
         guard let observer = raft.observer, id != .membership else { return false }
@@ -104,12 +114,15 @@ final class LocalGroup: Group, RoutedGroup {
         if !isHeldUp(payload, completion) { add(payload, nil, completion: completion) }
     }
 
-    private func add(_ payload: [UInt8], _ proposal: AnyObject?, completion: @escaping CallerAnswer.Completion) {
+    private func add(
+        _ payload: [UInt8], _ proposal: AnyObject?, notBefore: Int64 = 0, completion: @escaping CallerAnswer.Completion
+    ) {
         if let proposal { raft.machine.anticipate(proposal) }
         node.proposalSequence += 1
         let origin = ProposalID(node: node.id, incarnation: node.incarnation, sequence: node.proposalSequence)
         raft.proposals.add(
-            origin.sequence, ProposalEnvelope.encode(payload: payload, origin: origin), proposal, expires: deadline,
+            origin.sequence, ProposalEnvelope.encode(payload: payload, origin: origin, notBefore: notBefore), proposal,
+            expires: deadline,
             completion: completion)
         if !isRunningDeferred { node.requestTurn() }
     }
@@ -227,7 +240,9 @@ final class LocalGroup: Group, RoutedGroup {
     // MARK: - Waiting calls
 
     func admitWaitingCalls(now: Nanoseconds) {
-        if admission?.advance(now: now, logMilliseconds: raft.newestMilliseconds, intake) == true { node.requestTurn() }
+        if admission?.advance(now: now, logMilliseconds: raft.newestTime.workflows, intake) == true {
+            node.requestTurn()
+        }
     }
 
     private var intake: Admission.Intake {

@@ -74,7 +74,7 @@ struct PendingProposals {
 
     /// The next proposals to hand to Raft, up to about `byteCountMax` bytes of data.
     /// - Parameter stamp: the leader's time. It is written here, where the data has no second owner and need not be copied.
-    mutating func nextBatch(byteCountMax: UInt64, now: Nanoseconds, stamp: Int64? = nil) -> [(
+    mutating func nextBatch(byteCountMax: UInt64, now: Nanoseconds, stamp: EntryTime? = nil) -> [(
         sequence: UInt64, data: [UInt8]
     )] {
         var batch: [(sequence: UInt64, data: [UInt8])] = []
@@ -91,7 +91,11 @@ struct PendingProposals {
             toPropose.removeFirst()
             sentSequence = max(sentSequence, sequence)
             pending.proposedAt = max(now, 1)
-            if let stamp { ProposalEnvelope.stamp(&pending.data, timeMilliseconds: stamp) }
+            if let stamp {
+                byteCount -= pending.data.count
+                ProposalEnvelope.stamp(&pending.data, stamp)
+                byteCount += pending.data.count
+            }
             batch.append((sequence, pending.data))
         }
         return batch

@@ -21,7 +21,7 @@ final class RaftGroup {
     private static let contextByteCountMax = 256
 
     /// The newest time in the log, as far as this node has it; 0 when there is none.
-    private(set) var newestMilliseconds: Int64 = 0
+    private(set) var newestTime = EntryTime(workflows: 0, log: 0)
 
     /// For the simulator and its tests.
     var observer: (any NodeObserver)? {
@@ -136,7 +136,7 @@ final class RaftGroup {
         }
         log.snapshotSource = { [unowned self] in onSnapshotWanted(self) }
         log.servesFollower = { [unowned self] in servesMember(self, $0, $1) }
-        newestMilliseconds = machine.newestMilliseconds
+        newestTime = machine.newestTime
         recordTimes(of: recovered.entries)
     }
 
@@ -171,12 +171,12 @@ final class RaftGroup {
     }
 
     /// Hands waiting proposals to Raft, which appends them here or forwards them to the leader.
-    func submitProposals(now: Nanoseconds, milliseconds: @autoclosure () -> Int64) {
+    func submitProposals(now: Nanoseconds, time: @autoclosure () -> EntryTime) {
         while proposals.hasUnproposed, leader != .none {
-            let stamp = isLeader ? milliseconds() : nil
+            let stamp = isLeader ? time() : nil
             let batch = proposals.nextBatch(byteCountMax: limits.raft.messageByteCountMax, now: now, stamp: stamp)
             guard !batch.isEmpty else { return }
-            if let stamp { newestMilliseconds = stamp }
+            if let stamp { newestTime = stamp }
             do {
                 try core.propose(batch.map { $0.data })
             } catch {
@@ -199,16 +199,17 @@ final class RaftGroup {
     }
 
     /// A message from a peer. Anything in it may be wrong; the core refuses what it cannot use.
-    func step(_ message: Message, milliseconds: @autoclosure () -> Int64) {
+    func step(_ message: Message, time: (_ notBefore: Int64) -> EntryTime) {
         // The context of a read stays on the leader until the read is confirmed.
         guard message.context.count <= Self.contextByteCountMax else { return }
         var message = message
         if message.kind == .propose {
             // A forwarded proposal is for the leader; its sender proposes again when it hears of another one.
             guard isLeader, message.entries.allSatisfy(isProposable) else { return }
-            newestMilliseconds = milliseconds()
+            newestTime = time(
+                message.entries.reduce(0) { max($0, 0 &- (ProposalEnvelope.milliseconds(of: $1.data) ?? 0)) })
             for index in message.entries.indices {
-                ProposalEnvelope.stamp(&message.entries[index].data, timeMilliseconds: newestMilliseconds)
+                ProposalEnvelope.stamp(&message.entries[index].data, newestTime)
             }
         }
         if message.kind == .append { recordTimes(of: message.entries) }
@@ -219,13 +220,14 @@ final class RaftGroup {
     /// Times in a log never go back: the last one is the newest.
     private func recordTimes(of entries: [Entry]) {
         let last = entries.last { ProposalEnvelope.milliseconds(of: $0.data) != nil }
-        guard let last, let milliseconds = ProposalEnvelope.milliseconds(of: last.data) else { return }
-        newestMilliseconds = max(newestMilliseconds, milliseconds)
+        if let last, let time = ProposalEnvelope.time(of: last.data) { newestTime.raise(to: time) }
     }
 
     /// What nodes forward are commands, no larger than they take them. Changes of the configuration are the leader's own.
     private func isProposable(_ entry: Entry) -> Bool {
-        entry.kind == .normal && entry.data.count <= ProposalEnvelope.byteCount + limits.largeMessageByteCountMax
+        entry.kind == .normal
+            && entry.data.count <= ProposalEnvelope.byteCount + ProposalEnvelope.suffixByteCount
+                + limits.largeMessageByteCountMax
     }
 
     /// One change at a time: the core would turn a second one into an empty entry.
@@ -355,7 +357,7 @@ final class RaftGroup {
             return true
         }
         guard damage == nil, let (payload, applied, isOwn) = open(entry) else { return true }
-        guard applied.timeMilliseconds <= cutMilliseconds else {
+        guard applied.logMilliseconds <= cutMilliseconds else {
             isAtCut = true
             return false
         }
@@ -386,8 +388,8 @@ final class RaftGroup {
     /// Nil for the first entry of a new leader, which is empty.
     private func open(_ entry: Entry) -> (payload: ArraySlice<UInt8>, AppliedEntry, isOwn: Bool)? {
         guard !entry.data.isEmpty, let envelope = try? ProposalEnvelope(decoding: entry.data) else { return nil }
-        let time = injectedClock?.wallMilliseconds ?? envelope.timeMilliseconds
-        let applied = AppliedEntry(index: entry.index, timeMilliseconds: time, origin: envelope.origin)
+        var applied = envelope.entry(at: entry.index)
+        if let injectedClock { applied.timeMilliseconds = injectedClock.wallMilliseconds }
         return (envelope.payload, applied, envelope.origin.node == node && envelope.origin.incarnation == incarnation)
     }
 
@@ -462,7 +464,7 @@ final class RaftGroup {
     func take(_ state: IncomingState) {
         if !injectedBugs.contains(.skipsRestoringSnapshots) { machine.take(state.machine) }
         (damage, applyEnd, mark, lookedAheadIndex) = (nil, LogIndex(.max), nil, 0)
-        newestMilliseconds = max(newestMilliseconds, machine.newestMilliseconds)
+        newestTime.raise(to: machine.newestTime)
         appliedDigest = state.digest
         configuration = state.metadata.confState
         appliedIndex = state.metadata.index

@@ -8,6 +8,10 @@ package struct AppliedEntry {
     package var index: LogIndex
     package var timeMilliseconds: Int64
     package var origin: ProposalID
+    /// How far the log's time is ahead of that of the workflows.
+    package var leadMilliseconds: Int64 = 0
+
+    package var logMilliseconds: Int64 { timeMilliseconds &+ leadMilliseconds }
 }
 
 /// The deterministic part of a group: the same entries give the same state on every node. The cluster knows only their bytes.
@@ -25,6 +29,10 @@ package protocol StateMachine: AnyObject {
     func replay(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, from database: StateDatabase?) throws(StorageError)
     /// The newest time that an entry came with, as far as the state records it.
     var newestMilliseconds: Int64 { get }
+    /// The same for `EntryTime.log`.
+    var logMilliseconds: Int64 { get }
+    /// Whether the machine's protocol level allows entries whose two times differ.
+    var keepsTwoTimes: Bool { get }
     /// How far the sequences of a node's proposals may be ahead of one that is still to be recognised as a repetition.
     var recognisedProposalCount: UInt64 { get }
     /// The machine of the archived group applies each `FenceEntry` to this, and stores it. `didRewind` clears it.
@@ -90,6 +98,9 @@ extension StateMachine {
     package func lookAhead(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) {}
     package func anticipate(_ proposal: AnyObject) {}
     package func didStore() {}
+    package var logMilliseconds: Int64 { newestMilliseconds }
+    package var keepsTwoTimes: Bool { false }
+    package var newestTime: EntryTime { EntryTime(workflows: newestMilliseconds, log: logMilliseconds) }
     package var isNearlyFull: Bool { false }
     package var fence: FenceState { FenceState() }
     package func didRewind(to index: LogIndex) {}
@@ -117,8 +128,7 @@ extension StateMachine {
     /// Entries that Raft appends have no envelope, and change nothing. Nor does a `VerifyMark`.
     package func replay(_ data: [UInt8], at index: LogIndex, from database: StateDatabase?) throws(StorageError) {
         guard let envelope = try? ProposalEnvelope(decoding: data), VerifyMark(envelope.payload) == nil else { return }
-        let entry = AppliedEntry(index: index, timeMilliseconds: envelope.timeMilliseconds, origin: envelope.origin)
-        try replay(envelope.payload, entry, from: database)
+        try replay(envelope.payload, envelope.entry(at: index), from: database)
     }
 
     /// The whole state, for a state store that begins with it.

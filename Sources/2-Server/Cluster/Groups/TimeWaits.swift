@@ -2,8 +2,6 @@ import RaftoralBase
 
 /// Lets work wait until its group has applied an entry that is as late as an entry of another group. Confined to the loop.
 final class TimeWaits {
-    /// A leader advances its clock by at most this much for another group, because one wrong clock must not fire the timers of all.
-    static let raiseMillisecondsMax: Int64 = 1_000
     /// The status reports a skew between the clocks of groups for this long after a call has met it.
     static let skewMemoryMilliseconds: UInt64 = 60_000
 
@@ -22,7 +20,7 @@ final class TimeWaits {
 
     private lazy var weakTarget = WeakTarget(self)
 
-    /// Adds a skew to the node's problems.
+    /// Adds a skew to the node's problems. Below protocol level 9, calls wait for the clock.
     func reportProblems(of group: GroupID) {
         node.problems.add("clock") { [weak weakTarget] in
             guard let skew = weakTarget?.object.node.clockSkewMilliseconds, skew > 0 else { return [] }
@@ -35,24 +33,26 @@ final class TimeWaits {
 
     func add(_ milliseconds: Int64, in group: LocalGroup, completion: @escaping CallerAnswer.Completion) {
         guard node.phase != .stopped else { return completion(.failure(.shuttingDown)) }
-        guard group.raft.machine.newestMilliseconds < milliseconds else { return completion(.success(())) }
+        guard group.raft.machine.logMilliseconds < milliseconds else { return completion(.success(())) }
         guard waits.count < node.limits.node.pendingReadCountMax else {
             let reason = "node \(node.id) has \(waits.count) calls of other groups waiting: try again later"
             return completion(.failure(.overloaded(reason)))
         }
-        let (now, present) = (node.clock.now, time.estimatedMilliseconds(for: group.raft))
-        if milliseconds > present + Self.raiseMillisecondsMax {
+        let (now, present) = (node.clock.now, time.estimate(for: group.raft).log)
+        if !group.raft.machine.keepsTwoTimes, milliseconds > present + ClusterTime.raiseMillisecondsMax {
             node.clockSkew = (milliseconds &- present, now + .milliseconds(Self.skewMemoryMilliseconds))
         }
         let deadline = now + .milliseconds(node.limits.node.proposalTimeoutMilliseconds)
         waits.append(Wait(milliseconds: milliseconds, deadline: deadline, completion: completion))
-        if milliseconds <= present + reach(of: group) { propose(in: group) }
+        if milliseconds <= reach(of: group) { propose(in: group) }
     }
 
     /// Call it with each tick.
     func advance(in group: LocalGroup) {
+        // A follower's `LogClock` passes from the moment when it is shown an entry.
+        if group.leadMilliseconds > 0 { _ = time.estimate(for: group.raft) }
         guard !waits.isEmpty else { return }
-        let (applied, now) = (group.raft.machine.newestMilliseconds, node.clock.now)
+        let (applied, now) = (group.raft.machine.logMilliseconds, node.clock.now)
         let isOver = { (wait: Wait) in wait.milliseconds <= applied || now >= wait.deadline }
         let over = waits.filter(isOver)
         waits.removeAll(where: isOver)
@@ -66,22 +66,23 @@ final class TimeWaits {
         for wait in all { wait.completion(.failure(.shuttingDown)) }
     }
 
-    /// Only the leader's clock stamps entries, so a follower waits until the time has come.
-    private func reach(of group: LocalGroup) -> Int64 { group.isLeader ? Self.raiseMillisecondsMax : 0 }
+    /// The latest time that an entry can have now.
+    private func reach(of group: LocalGroup) -> Int64 {
+        if group.raft.machine.keepsTwoTimes { return ClusterClock.millisecondsMax }
+        return time.estimate(for: group.raft).log + (group.isLeader ? ClusterTime.raiseMillisecondsMax : 0)
+    }
 
     /// One entry serves all waits that are within reach.
     private func propose(in group: LocalGroup) {
         guard !isProposing else { return }
-        let end = time.estimatedMilliseconds(for: group.raft) + reach(of: group)
+        let end = reach(of: group)
         guard let latest = waits.lazy.map(\.milliseconds).filter({ $0 <= end }).max() else { return }
         time.raise(to: latest, for: group.raft)
         isProposing = true
-        group.replicate(group.raft.machine.payload(for: .time), nil, byteCountMax: node.limits.node.commandByteCountMax)
-        {
-            [self] result in
+        group.replicateTime(notBefore: latest) { [self] result in
             isProposing = false
             // Otherwise the next tick tries again.
-            if case .success = result, group.raft.machine.newestMilliseconds >= latest { advance(in: group) }
+            if case .success = result, group.raft.machine.logMilliseconds >= latest { advance(in: group) }
         }
     }
 

@@ -68,7 +68,8 @@ final class GroupListing {
         let summary = GroupSummary(
             groupID: group.id, namespaces: group.raft.machine.ownedNamespaces, leaderNodeID: group.leader,
             status: cluster.status(of: group.raft), storedByteCount: cluster.disk.reserve.storeByteCount,
-            entriesPerSecond: entriesPerSecond, clockSkewMilliseconds: node.clockSkewMilliseconds)
+            entriesPerSecond: entriesPerSecond,
+            clockSkewMilliseconds: max(node.clockSkewMilliseconds, group.leadMilliseconds))
         let plan = state.plan(from: group.id)
         return DescribeGroupResponse(
             summary: summary, milliseconds: group.milliseconds, plannedGroupID: plan?.groupID ?? 0,

@@ -42,8 +42,8 @@ final class BackupCut {
 
     /// `completion` gets nil when the replica stands at the cut. Then `release` must follow.
     func reach(completion: @escaping (GRPCStatus?) -> Void) {
-        guard group.raft.machine.newestMilliseconds <= milliseconds else { return completion(missed) }
-        let lead = max(0, milliseconds - group.estimatedMilliseconds)
+        guard group.raft.machine.logMilliseconds <= milliseconds else { return completion(missed) }
+        let lead = max(0, milliseconds - group.logMilliseconds)
         guard lead <= Self.cutLeadMillisecondsMax else {
             return completion(
                 GRPCStatus(
@@ -76,7 +76,7 @@ final class BackupCut {
                 index = group.appliedIndex
                 state = .holding(until: node.clock.now + .milliseconds(Self.cutHoldMillisecondsMax))
                 completion(nil)
-            } else if group.estimatedMilliseconds > milliseconds, !isProposing {
+            } else if group.logMilliseconds > milliseconds, !isProposing {
                 // An idle group has no later entry by itself.
                 isProposing = true
                 group.proposeUrgently(group.raft.machine.payload(for: .time)) { [weak self] _ in
@@ -91,7 +91,7 @@ final class BackupCut {
 
     private func obstacle(until deadline: Nanoseconds) -> GRPCStatus? {
         // An image from the leader may have taken the place of the entries.
-        if group.raft.machine.newestMilliseconds > milliseconds { return missed }
+        if group.raft.machine.logMilliseconds > milliseconds { return missed }
         guard node.phase != .running || isCancelled() || node.clock.now >= deadline else { return nil }
         return GRPCStatus(
             .unavailable,

@@ -119,7 +119,7 @@ final class BackupServer {
             readMembership(call) { [group] in
                 call.respond(
                     PlanBackupResponse(
-                        membership: $0, milliseconds: group.estimatedMilliseconds, isLeader: group.isLeader))
+                        membership: $0, milliseconds: group.logMilliseconds, isLeader: group.isLeader))
             }
         }
     }

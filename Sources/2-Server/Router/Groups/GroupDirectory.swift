@@ -23,6 +23,11 @@ package protocol GroupDirectory: AnyObject {
     var lastSplit: (group: GroupID, isFrozen: Bool)? { get }
     /// The newest time in the log.
     var newestMilliseconds: Int64 { get }
+    /// The present time of the log; 0: unknown.
+    var logMilliseconds: Int64 { get }
+    /// Keeps the log's time near that of another group, also without calls between them. Backups need a time that is recent for all.
+    func follow(logMilliseconds: Int64)
+    var isLeader: Bool { get }
     /// Calls back once this node has applied an entry that is at least so late.
     func reach(_ milliseconds: Int64, completion: @escaping (Result<Void, CommandError>) -> Void)
 }

@@ -20,14 +20,12 @@ import RaftoralTransport
 ///   that a call waits for, and one more for its readiness. Idle traffic grows with the number of nodes, not with its
 ///   square.
 /// - A call between groups carries the newest time of the sender's log, and so does its answer (`Router.callGroup`).
-///   The receiver first applies an entry that is as late (`TimeWaits`). A leader advances its clock by at most 1 s for
-///   that, and otherwise waits.
+///   The receiver first applies an entry that is as late (`TimeWaits`). The log's time can jump for that (`LogClock`).
 /// - Until a node hears of a spare node or a second group, its calls take none of these steps. A long poll from before
 ///   that ends with `UNAVAILABLE` if its namespace moves, and SDKs repeat it.
 /// - A `ResendCallbacks` that a split overtakes is repeated, and its count omits the callbacks of the first attempt.
 /// - A worker's report without a namespace is sent to all groups, because a task token names no group.
-/// - A call between idle groups adds an entry to both logs. Such calls fail while the groups' clocks differ by more
-///   than their timeout.
+/// - A call between idle groups adds an entry to both logs.
 /// - A namespace that is created while group 0 has no leader can be reached only at the nodes of its own group, unless
 ///   that is group 1.
 final class GroupRouter {

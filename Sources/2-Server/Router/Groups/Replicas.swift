@@ -143,14 +143,18 @@ final class Replicas {
         return limits.ticks(isDeposed ? Self.quietMilliseconds : Self.silenceMillisecondsMax)
     }
 
-    /// Keeps one node of another group under watch, and tries the others in turn when that one fails.
+    /// Keeps one node of another group under watch, and tries the others in turn when that one fails. A leader always
+    /// visits them in turn, to hear their times.
     private func watchWitness() {
         if let witness, witness.health == .fit, known[witness.id] === witness, witness.group != directory.ownGroup {
             witness.neededTick = tickCount
-            return probeIfStale(witness)
+            probeIfStale(witness)
+            guard directory.isLeader, tickCount % limits.ticks(2 * Self.probeMilliseconds) == 0 else { return }
+        } else if tickCount % 4 != 1 {
+            return
         }
         let groups = directory.groups.filter { $0 != directory.ownGroup }
-        guard !groups.isEmpty, tickCount % 4 == 1 else { return }
+        guard !groups.isEmpty else { return }
         let group = groups[witnessCount % groups.count]
         let places = directory.replicas(of: group)
         if !places.isEmpty { need(places[witnessCount / groups.count % places.count], in: group).isProbeDue = true }
@@ -170,6 +174,7 @@ final class Replicas {
                 answer.clusterID == directory.clusterID, answer.groupID == replica.group
             else { return didMiss(replica) }
             didHear(replica, isFit: answer.isFit, leader: answer.leaderNodeID)
+            if replica.group != directory.ownGroup { directory.follow(logMilliseconds: answer.logMilliseconds) }
         }
     }
 

@@ -13,7 +13,8 @@ extension Router {
             call.respond(
                 ProbeGroupResponse(
                     clusterID: directory.clusterID, groupID: directory.ownGroup ?? .membership,
-                    leaderNodeID: directory.leader, isFit: directory.obstacle == nil))
+                    leaderNodeID: directory.leader, isFit: directory.obstacle == nil,
+                    logMilliseconds: directory.logMilliseconds))
         }
         serve { [unowned self] (call, request: FindTaskRequest) in
             guard let report = try? forwardedRoutes[request.method]?.decode(request.request) else {

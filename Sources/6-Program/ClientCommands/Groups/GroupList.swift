@@ -35,6 +35,12 @@ struct GroupList: ClientCommand {
         }
         Console.table(["GROUP", "STATE", "NODES", "LEADER", "SIZE", "ENTRIES/S", "NAMESPACES"], found.groups.map(row))
         for spare in spares { Console.show("spare: node \(spare.nodeID) at \(spare.address), zone \(spare.zone)") }
+        for group in found.groups where group.clockSkewMilliseconds >= 2_000 {
+            Console.show(
+                "the clock of group \(group.groupID) is \(group.clockSkewMilliseconds / 1_000) s behind the times of backups and the archive, "
+                    + "because another group's clock is ahead. Once all machines have the right time, this shrinks by itself"
+            )
+        }
         for group in found.groups where !group.problem.isEmpty {
             Console.show("! group \(group.groupID): \(group.problem)")
         }

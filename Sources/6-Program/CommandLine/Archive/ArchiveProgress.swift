@@ -35,6 +35,10 @@ final class ArchiveProgress {
         case .applied(let header): reach(header.end)
         case .gap(let gap): Console.error("the log has a gap, and continues with the image at \(gap.end)")
         case .belowFloor: Console.error("the next entries were pruned meanwhile: starting again from an image")
+        case .lead(let milliseconds):
+            Console.error(
+                "! Another group's clock was ahead, so this group's timestamps end \(milliseconds / 1_000) s before the archive's time. "
+                    + "To choose a time by them, add that much to --at.")
         case .otherProgram(let program):
             guard programs.insert(program).inserted else { return }
             Console.error(

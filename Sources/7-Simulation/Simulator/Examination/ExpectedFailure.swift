@@ -14,13 +14,6 @@ struct ExpectedFailure: Sendable {
 
     static let all: [ExpectedFailure] = [
         .init(
-            name: "a wrong clock separates the groups", issue: 72, rules: stall + [.waitsEnd, .awaitedChildrenLive],
-            plan: """
-                nodes 1 shards 2 archive false
-                1 0 wrongClock 2 3600
-                """
-        ) { $0.hasGroups && $0.has("wrongClock") },
-        .init(
             name: "one broken link between two groups stalls workflows", issue: 72, rules: stall,
             plan: """
                 nodes 3 shards 2 archive false

@@ -74,7 +74,7 @@ final class GroupDisasters {
     private func check(_ backup: Backup, of group: GroupID, at cut: Int64) {
         for entry in checker.entries(of: group) where entry.kind == .normal {
             guard let envelope = try? ProposalEnvelope(decoding: entry.data) else { continue }
-            let time = envelope.timeMilliseconds
+            let time = envelope.time.log
             // A mark of `cluster verify` changes no state, so a replica may have passed it.
             guard (time <= cut) != (entry.index <= backup.index), VerifyMark(envelope.payload) == nil else { continue }
             checker.fail(

@@ -799,10 +799,17 @@ struct  Raftoral__Engine__MachineState
    * the namespace `default` is in another group
    */
   protobuf_c_boolean lacks_default;
+  /*
+   * From protocol level 9 on.
+   */
+  /*
+   * the log's time at the last entry where it was ahead of that of the workflows
+   */
+  int64_t log_milliseconds;
 };
 #define RAFTORAL__ENGINE__MACHINE_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__machine_state__descriptor) \
-    , 0, 0, 0, 0, NULL, 0,NULL, 0, 0 }
+    , 0, 0, 0, 0, NULL, 0,NULL, 0, 0, 0 }
 
 
 /*

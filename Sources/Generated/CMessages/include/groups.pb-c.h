@@ -298,7 +298,7 @@ struct  Raftoral__GroupSummary
   uint64_t stored_byte_count;
   uint64_t entries_per_second;
   /*
-   * by which another group's time is ahead, if calls wait for that
+   * by which another group's time is ahead
    */
   int64_t clock_skew_milliseconds;
   /*

@@ -691,10 +691,14 @@ struct  Raftoral__ProbeGroupResponse
    * it has a leader, has caught up, and has its lease
    */
   protobuf_c_boolean is_fit;
+  /*
+   * the present time of its log; 0: unknown
+   */
+  int64_t log_milliseconds;
 };
 #define RAFTORAL__PROBE_GROUP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__probe_group_response__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
 
 
 struct  Raftoral__FailRefusedTaskRequest

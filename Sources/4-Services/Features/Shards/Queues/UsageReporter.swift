@@ -133,7 +133,7 @@ final class UsageReporter {
             changedIndex: changedIndex, hashRange: range, ceilings: grant.ceilings,
             endedHandovers: grant.endedHandovers, storedByteCount: namespace.ownByteCount)
         // A restore must not find a slot here that another shard has released only later.
-        guard group.milliseconds < grant.logMilliseconds else { return propose(command) {} }
+        guard group.logMilliseconds < grant.logMilliseconds else { return propose(command) {} }
         group.reach(grant.logMilliseconds) { [self] result in
             if case .success = result { propose(command) {} } else { fail() }
         }
@@ -143,7 +143,7 @@ final class UsageReporter {
 
     private func survey() -> ShardUsage {
         var usage = header
-        (usage.knownIndex, usage.logMilliseconds) = (group.appliedIndex, dispatcher.engine.newestMilliseconds)
+        (usage.knownIndex, usage.logMilliseconds) = (group.appliedIndex, dispatcher.engine.logMilliseconds)
         (usage.ceilings, usage.handovers) = (namespace.ceilings, namespace.handovers)
         usage.storedByteCount = namespace.ownByteCount
         let limits = namespace.sharedLimits.filter { $0.settings?.countingIndex ?? 0 == 0 }

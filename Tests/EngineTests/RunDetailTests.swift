@@ -55,7 +55,7 @@ final class RunDetailTests: XCTestCase {
         let large = Temporal.Command.Attributes.recordMarkerCommandAttributes(
             .init(markerName: "m", details: ["d": [UInt8](repeating: 1, count: 2 << 20)]))
         bench.start()
-        bench.run.state.updates = Array(repeating: .init(acceptedEventID: 1, completedEventID: 1), count: 1_799)
+        bench.run.state.updates = (1...1_799).map { .init(updateID: "\($0)", acceptedEventID: 1, completedEventID: 1) }
         XCTAssertEqual(reasons(then: large), [])
         bench.update("u")
         XCTAssertEqual(reasons(then: large), [.tooManyUpdates])

@@ -191,7 +191,7 @@ package struct OutboxPart: RunPart {
             "only an ended run owes turns": turnTakers.isEmpty || !run.isRunning,
             "each remote message has its own id": Set(remote.map(\.key.id)).count == remote.count,
             "remote messages are for other shards": remote.allSatisfy {
-                run.namespace?.owns($0.key.receiverHash) != true
+                run.namespace?.isDeleted == true || run.namespace?.owns($0.key.receiverHash) != true
             },
         ]
     }

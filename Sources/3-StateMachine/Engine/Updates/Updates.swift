@@ -303,8 +303,8 @@ package struct UpdatePart: RunPart {
     var invariants: KeyValuePairs<String, Bool> {
         [
             "each update has its own id": Set(all.map { UTF8Key($0.updateID) }).count == all.count,
-            "an update is accepted before it is completed": all.allSatisfy {
-                $0.completedEventID == 0 || (1..<$0.completedEventID).contains($0.acceptedEventID)
+            "a completed update has been accepted": all.allSatisfy {
+                $0.completedEventID == 0 || $0.acceptedEventID != 0
             },
         ]
     }

@@ -46,6 +46,10 @@ final class FormerFailureTests: XCTestCase {
         nodes 1 shards 2 archive false
         1 0 wrongClock 2 3600
         """,
+        "one broken link between two groups stalls workflows": """
+        nodes 3 shards 2 archive false
+        1 0 cutLink bothWays
+        """,
     ]
 
     func testNoneBreaksARule() throws {

@@ -6,6 +6,9 @@ import RaftoralTransport
 // Calls that one node passes to another. With one group they go to the leader, in the form that release 0.3.0 knows.
 extension Router {
     func receive(_ call: any ServiceCall, forwarded: ForwardedCall) {
+        if let relay = forwarded.routing?.relay, let groups {
+            return groups.relay(call, forwarded, relay, now: environment.clock.now)
+        }
         let route = forwardedRoutes[forwarded.method]
         // A large read waits for room on the connection, as that of a client does. Nothing else may run twice.
         if forwarded.routing == nil || route?.method.isRepeatable != true { call.forbidRepetition() }

@@ -868,6 +868,51 @@ void   raftoral__call_routing__free_unpacked
   assert(message->base.descriptor == &raftoral__call_routing__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__relay__init
+                     (Raftoral__Relay         *message)
+{
+  static const Raftoral__Relay init_value = RAFTORAL__RELAY__INIT;
+  *message = init_value;
+}
+size_t raftoral__relay__get_packed_size
+                     (const Raftoral__Relay *message)
+{
+  assert(message->base.descriptor == &raftoral__relay__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__relay__pack
+                     (const Raftoral__Relay *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__relay__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__relay__pack_to_buffer
+                     (const Raftoral__Relay *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__relay__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Relay *
+       raftoral__relay__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Relay *)
+     protobuf_c_message_unpack (&raftoral__relay__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__relay__free_unpacked
+                     (Raftoral__Relay *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__relay__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__probe_group_request__init
                      (Raftoral__ProbeGroupRequest         *message)
 {
@@ -7512,7 +7557,7 @@ const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor =
   (ProtobufCMessageInit) raftoral__forwarded_call__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[19] =
+static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[20] =
 {
   {
     "group_id",
@@ -7731,6 +7776,18 @@ static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "relay",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, relay),
+    &raftoral__relay__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "visit",
     320,
     PROTOBUF_C_LABEL_NONE,
@@ -7758,17 +7815,18 @@ static const unsigned raftoral__call_routing__field_indices_by_name[] = {
   8,   /* field[8] = needs_quota */
   15,   /* field[15] = obstacle_to_waiting */
   9,   /* field[9] = principal */
+  18,   /* field[18] = relay */
   17,   /* field[17] = shard_need */
   13,   /* field[13] = supported_features */
   11,   /* field[11] = traceparent */
   12,   /* field[12] = tracestate */
-  18,   /* field[18] = visit */
+  19,   /* field[19] = visit */
 };
 static const ProtobufCIntRange raftoral__call_routing__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 320, 18 },
-  { 0, 19 }
+  { 320, 19 },
+  { 0, 20 }
 };
 const ProtobufCMessageDescriptor raftoral__call_routing__descriptor =
 {
@@ -7778,16 +7836,87 @@ const ProtobufCMessageDescriptor raftoral__call_routing__descriptor =
   "Raftoral__CallRouting",
   "raftoral",
   sizeof(Raftoral__CallRouting),
-  19,
+  20,
   raftoral__call_routing__field_descriptors,
   raftoral__call_routing__field_indices_by_name,
   2,  raftoral__call_routing__number_ranges,
   (ProtobufCMessageInit) raftoral__call_routing__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-#define raftoral__probe_group_request__field_descriptors NULL
-#define raftoral__probe_group_request__field_indices_by_name NULL
-#define raftoral__probe_group_request__number_ranges NULL
+static const ProtobufCFieldDescriptor raftoral__relay__field_descriptors[2] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Relay, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "node_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Relay, node_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__relay__field_indices_by_name[] = {
+  0,   /* field[0] = group_id */
+  1,   /* field[1] = node_id */
+};
+static const ProtobufCIntRange raftoral__relay__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__relay__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.Relay",
+  "Relay",
+  "Raftoral__Relay",
+  "raftoral",
+  sizeof(Raftoral__Relay),
+  2,
+  raftoral__relay__field_descriptors,
+  raftoral__relay__field_indices_by_name,
+  1,  raftoral__relay__number_ranges,
+  (ProtobufCMessageInit) raftoral__relay__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__probe_group_request__field_descriptors[1] =
+{
+  {
+    "relay",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ProbeGroupRequest, relay),
+    &raftoral__relay__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__probe_group_request__field_indices_by_name[] = {
+  0,   /* field[0] = relay */
+};
+static const ProtobufCIntRange raftoral__probe_group_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
 const ProtobufCMessageDescriptor raftoral__probe_group_request__descriptor =
 {
   PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
@@ -7796,14 +7925,14 @@ const ProtobufCMessageDescriptor raftoral__probe_group_request__descriptor =
   "Raftoral__ProbeGroupRequest",
   "raftoral",
   sizeof(Raftoral__ProbeGroupRequest),
-  0,
+  1,
   raftoral__probe_group_request__field_descriptors,
   raftoral__probe_group_request__field_indices_by_name,
-  0,  raftoral__probe_group_request__number_ranges,
+  1,  raftoral__probe_group_request__number_ranges,
   (ProtobufCMessageInit) raftoral__probe_group_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__probe_group_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__probe_group_response__field_descriptors[6] =
 {
   {
     "cluster_id",
@@ -7865,18 +7994,31 @@ static const ProtobufCFieldDescriptor raftoral__probe_group_response__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_relayed",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ProbeGroupResponse, is_relayed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__probe_group_response__field_indices_by_name[] = {
   0,   /* field[0] = cluster_id */
   1,   /* field[1] = group_id */
   3,   /* field[3] = is_fit */
+  5,   /* field[5] = is_relayed */
   2,   /* field[2] = leader_node_id */
   4,   /* field[4] = log_milliseconds */
 };
 static const ProtobufCIntRange raftoral__probe_group_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__probe_group_response__descriptor =
 {
@@ -7886,7 +8028,7 @@ const ProtobufCMessageDescriptor raftoral__probe_group_response__descriptor =
   "Raftoral__ProbeGroupResponse",
   "raftoral",
   sizeof(Raftoral__ProbeGroupResponse),
-  5,
+  6,
   raftoral__probe_group_response__field_descriptors,
   raftoral__probe_group_response__field_indices_by_name,
   1,  raftoral__probe_group_response__number_ranges,

@@ -116,6 +116,7 @@ package enum AllMessages {
         SyncRegistryResponse.self,
         ForwardedCall.self,
         CallRouting.self,
+        Relay.self,
         ProbeGroupRequest.self,
         ProbeGroupResponse.self,
         FailRefusedTaskRequest.self,

@@ -915,8 +915,9 @@ public struct CallRouting: WireMessage {
     /// That the group's shard of the namespace must have; 0 names the home.
     public var hash: UInt64
     public var shardNeed: ShardNeed
+    public var relay: Optional<Relay>
 
-    public init(groupID: GroupID = 0, clusterID: String = "", isAbandonedAnswer: Bool = false, isForLeader: Bool = false, namespace: String = "", namespaceOrdinal: UInt64 = 0, logMilliseconds: Int64 = 0, needsAdmission: Bool = false, needsQuota: Bool = false, principal: [UInt8] = [], lacksClusterRole: Bool = false, trace: TraceContext? = nil, supportedFeatures: String = "", visit: PollVisit? = nil, clientName: String = "", obstacleToWaiting: String = "", hash: UInt64 = 0, shardNeed: ShardNeed = .anyRange) {
+    public init(groupID: GroupID = 0, clusterID: String = "", isAbandonedAnswer: Bool = false, isForLeader: Bool = false, namespace: String = "", namespaceOrdinal: UInt64 = 0, logMilliseconds: Int64 = 0, needsAdmission: Bool = false, needsQuota: Bool = false, principal: [UInt8] = [], lacksClusterRole: Bool = false, trace: TraceContext? = nil, supportedFeatures: String = "", visit: PollVisit? = nil, clientName: String = "", obstacleToWaiting: String = "", hash: UInt64 = 0, shardNeed: ShardNeed = .anyRange, relay: Relay? = nil) {
         self.groupID = groupID
         self.clusterID = clusterID
         self.isAbandonedAnswer = isAbandonedAnswer
@@ -935,6 +936,7 @@ public struct CallRouting: WireMessage {
         self.obstacleToWaiting = obstacleToWaiting
         self.hash = hash
         self.shardNeed = shardNeed
+        self.relay = relay
     }
 }
 
@@ -970,12 +972,14 @@ extension CallRouting: ProtobufMessage {
             clientName: try FieldReader.text(raw.pointee.client_name, "raftoral.CallRouting.client_name"),
             obstacleToWaiting: try FieldReader.text(raw.pointee.obstacle_to_waiting, "raftoral.CallRouting.obstacle_to_waiting"),
             hash: raw.pointee.hash,
-            shardNeed: ShardNeed(rawValue: Int32(truncatingIfNeeded: raw.pointee.shard_need.rawValue)))
+            shardNeed: ShardNeed(rawValue: Int32(truncatingIfNeeded: raw.pointee.shard_need.rawValue)),
+            relay: try FieldReader.message(raw.pointee.relay))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.visit { do { let mark = writer.count; value.write(to: &writer); writer.header(320, since: mark) } }
+        if let value = self.relay { do { let mark = writer.count; value.write(to: &writer); writer.header(19, since: mark) } }
         if self.shardNeed.rawValue != 0 { writer.varint(18, UInt64(truncatingIfNeeded: self.shardNeed.rawValue)) }
         if self.hash != 0 { writer.varint(17, UInt64(truncatingIfNeeded: self.hash)) }
         if !self.obstacleToWaiting.isEmpty { writer.text(16, self.obstacleToWaiting) }
@@ -997,8 +1001,48 @@ extension CallRouting: ProtobufMessage {
     }
 }
 
+/// Asks the node that gets a call to pass it on, because the caller has no link to this one.
+public struct Relay: WireMessage {
+    public var groupID: GroupID
+    public var nodeID: NodeID
+
+    public init(groupID: GroupID = 0, nodeID: NodeID = 0) {
+        self.groupID = groupID
+        self.nodeID = nodeID
+    }
+}
+
+extension Relay: ProtobufMessage {
+    public typealias Raw = Raftoral__Relay
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__relay__init(raw) }
+    public static var protobufName: StaticString { "raftoral.Relay" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__relay__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.Relay.group_id"),
+            nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.Relay.node_id"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.nodeID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+    }
+}
+
 public struct ProbeGroupRequest: WireMessage {
-    public init() {
+    public var relay: Optional<Relay>
+
+    public init(relay: Relay? = nil) {
+        self.relay = relay
     }
 }
 
@@ -1016,11 +1060,13 @@ extension ProbeGroupRequest: ProtobufMessage {
     public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init()
+        self.init(
+            relay: try FieldReader.message(raw.pointee.relay))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.relay { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -1033,13 +1079,16 @@ public struct ProbeGroupResponse: WireMessage {
     public var isFit: Bool
     /// The present time of its log; 0: unknown.
     public var logMilliseconds: Int64
+    /// Nodes of release 0.4.0 ignore `relay`, and answer for themselves.
+    public var isRelayed: Bool
 
-    public init(clusterID: String = "", groupID: GroupID = 0, leaderNodeID: NodeID = 0, isFit: Bool = false, logMilliseconds: Int64 = 0) {
+    public init(clusterID: String = "", groupID: GroupID = 0, leaderNodeID: NodeID = 0, isFit: Bool = false, logMilliseconds: Int64 = 0, isRelayed: Bool = false) {
         self.clusterID = clusterID
         self.groupID = groupID
         self.leaderNodeID = leaderNodeID
         self.isFit = isFit
         self.logMilliseconds = logMilliseconds
+        self.isRelayed = isRelayed
     }
 }
 
@@ -1062,11 +1111,13 @@ extension ProbeGroupResponse: ProtobufMessage {
             groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.ProbeGroupResponse.group_id"),
             leaderNodeID: try FieldReader.identifier(raw.pointee.leader_node_id, "raftoral.ProbeGroupResponse.leader_node_id"),
             isFit: raw.pointee.is_fit != 0,
-            logMilliseconds: raw.pointee.log_milliseconds)
+            logMilliseconds: raw.pointee.log_milliseconds,
+            isRelayed: raw.pointee.is_relayed != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isRelayed { writer.varint(6, self.isRelayed ? 1 : 0) }
         if self.logMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.logMilliseconds)) }
         if self.isFit { writer.varint(4, self.isFit ? 1 : 0) }
         if self.leaderNodeID.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.leaderNodeID.rawValue)) }

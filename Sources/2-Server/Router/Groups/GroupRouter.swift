@@ -6,8 +6,8 @@ import RaftoralTransport
 ///
 /// - The entry node checks the caller and the request, and writes the audit line. The replica that answers counts the
 ///   quota, admits the call and checks its lease. So a node needs nothing from its own group to forward.
-/// - A call has one attempt at a time (`RoutedCall`). A replica never passes it on, but tells the entry node where to
-///   try next.
+/// - A call has one attempt at a time (`RoutedCall`). A replica that cannot serve it tells the entry node where to
+///   try next. Where a link is broken, a third node relays.
 /// - The map only suggests a group. `GroupServer` checks ownership before the handler, and again when a read or a
 ///   `NOT_FOUND` leaves. Only group 1 says that a namespace does not exist.
 /// - The hash of an id or of a task token names the shard. A request with neither, such as a bare run id, asks one

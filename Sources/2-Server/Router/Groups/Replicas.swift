@@ -6,6 +6,9 @@ import RaftoralTransport
 /// The nodes that this one forwards to: their connections, whether each is fit, and which one leads. It learns that from their
 /// answers, and probes only nodes that it needs, so idle nodes do not all talk to each other.
 ///
+/// A node that does not answer is probed through the others, and calls take a path on which it has answered. The direct one is tried
+/// again meanwhile. A call is relayed at most once.
+///
 /// Times are counted in ticks, because a blocked event loop says nothing about other nodes. Confined to the loop.
 final class Replicas {
     /// A node that has forwarded calls is probed when it has answered nothing for this long.
@@ -23,7 +26,13 @@ final class Replicas {
         let id: NodeID
         let group: GroupID
         let address: HostPort
-        let channels: ChannelPool
+        fileprivate(set) var channels: ChannelPool
+        /// The node that passes the calls on.
+        fileprivate var relayAddress: HostPort?
+        /// The connection on which another path is being tried.
+        fileprivate var scout: ChannelPool?
+        fileprivate var scoutedTick: UInt64 = 0
+        fileprivate var scoutCount = 0
         fileprivate var health = Health.unknown
         fileprivate var neededTick: UInt64 = 0
         /// Of its last answer, or of the last probe that has failed.
@@ -37,6 +46,31 @@ final class Replicas {
         }
 
         var seemsFit: Bool { health == .fit || health == .unknown }
+        private var relay: Relay? { relayAddress == nil ? nil : Relay(groupID: group, nodeID: id) }
+
+        @discardableResult
+        func forward(
+            _ call: ForwardedCall, timeout: Nanoseconds?, completion: @escaping (Result<[UInt8], GRPCStatus>) -> Void
+        ) -> ClientCall {
+            var call = call
+            call.routing?.relay = relay
+            return channels.call(
+                ForwardedCall.methodPath, call.encoded(), at: relayAddress ?? address, timeout: timeout,
+                completion: completion)
+        }
+
+        @discardableResult
+        func probe(completion: @escaping (Result<[UInt8], GRPCStatus>) -> Void) -> ClientCall {
+            channels.forgetFailures()
+            return channels.call(
+                ProbeGroupRequest.methodPath, ProbeGroupRequest(relay: relay).encoded(), at: relayAddress ?? address,
+                timeout: nil, completion: completion)
+        }
+
+        fileprivate func close() {
+            scout.take()?.close()
+            channels.close()
+        }
     }
 
     private let directory: any GroupDirectory
@@ -102,7 +136,7 @@ final class Replicas {
         }
         let replica = Replica(place, in: group, ChannelPool(environment: environment, limits: limits.peerWire))
         (replica.neededTick, replica.checkedTick) = (tickCount, tickCount)
-        known.updateValue(replica, forKey: place.id)?.channels.close()
+        known.updateValue(replica, forKey: place.id)?.close()
         return replica
     }
 
@@ -120,6 +154,7 @@ final class Replicas {
         tickCount += 1
         watchWitness()
         for (id, replica) in known {
+            scout(for: replica)
             let hasCalls = replica.channels.callCount > 0
             if let probeTick = replica.probeTick {
                 guard tickCount >= max(probeTick, replica.checkedTick) + patience(with: replica) else { continue }
@@ -131,7 +166,7 @@ final class Replicas {
                 probe(replica)
             } else if !hasCalls, tickCount >= replica.neededTick + limits.ticks(Self.idleMilliseconds) {
                 known[id] = nil
-                replica.channels.close()
+                replica.close()
             }
         }
     }
@@ -167,20 +202,74 @@ final class Replicas {
 
     private func probe(_ replica: Replica) {
         replica.probeTick = tickCount
-        replica.channels.forgetFailures()
-        replica.channels.call(ProbeGroupRequest.methodPath, [], at: replica.address, timeout: nil) { [self] result in
+        replica.probe { [self, path = replica.relayAddress] result in
             (replica.probeTick, replica.isProbeDue, replica.checkedTick) = (nil, false, tickCount)
-            guard let bytes = try? result.get(), let answer = try? ProbeGroupResponse(decoding: bytes),
-                answer.clusterID == directory.clusterID, answer.groupID == replica.group
-            else { return didMiss(replica) }
+            guard path == replica.relayAddress else { return }
+            guard let answer = answer(in: result, of: replica, isRelayed: path != nil) else { return didMiss(replica) }
             didHear(replica, isFit: answer.isFit, leader: answer.leaderNodeID)
             if replica.group != directory.ownGroup { directory.follow(logMilliseconds: answer.logMilliseconds) }
         }
     }
 
+    private func answer(in result: Result<[UInt8], GRPCStatus>, of replica: Replica, isRelayed: Bool)
+        -> ProbeGroupResponse?
+    {
+        guard let bytes = try? result.get(), let answer = try? ProbeGroupResponse(decoding: bytes),
+            answer.clusterID == directory.clusterID, answer.groupID == replica.group, answer.isRelayed == isRelayed
+        else { return nil }
+        return answer
+    }
+
+    // MARK: - Other paths
+
+    /// The node to which this one is to pass a call; nil if it has no direct link to it either.
+    func target(of relay: Relay) -> Replica? {
+        let place = directory.replicas(of: relay.groupID).first { $0.id == relay.nodeID }
+        guard let replica = place.map({ need($0, in: relay.groupID) }), replica.relayAddress == nil else { return nil }
+        probeIfStale(replica)
+        return replica.health == .unreachable ? nil : replica
+    }
+
+    private func scout(for replica: Replica) {
+        let (interval, isLost) = (limits.ticks(Self.probeMilliseconds), replica.health == .unreachable)
+        guard isLost || replica.relayAddress != nil, replica.scout == nil, tickCount >= replica.scoutedTick + interval,
+            tickCount < replica.neededTick + limits.ticks(limits.node.proposalTimeoutMilliseconds)
+        else { return }
+        replica.scoutedTick = tickCount
+        var paths: [HostPort?] = isLost ? relays(to: replica) : []
+        if replica.relayAddress != nil { paths.insert(nil, at: 0) }
+        guard !paths.isEmpty else { return }
+        let (path, scout) = (
+            paths[replica.scoutCount % paths.count], ChannelPool(environment: environment, limits: limits.peerWire)
+        )
+        (replica.scout, replica.scoutCount) = (scout, isLost ? replica.scoutCount + 1 : 0)
+        let request = ProbeGroupRequest(relay: path.map { _ in Relay(groupID: replica.group, nodeID: replica.id) })
+        scout.call(
+            ProbeGroupRequest.methodPath, request.encoded(), at: path ?? replica.address,
+            timeout: .milliseconds(Self.silenceMillisecondsMax)
+        ) { [self] result in
+            guard replica.scout.take() != nil else { return }
+            guard let answer = answer(in: result, of: replica, isRelayed: path != nil),
+                path == nil || replica.health == .unreachable
+            else { return scout.close() }
+            if path != nil { reached("a node is reached through another one") }
+            // Calls on the former path end as if its connection had broken.
+            let former = replica.channels
+            (replica.channels, replica.relayAddress, replica.scoutCount) = (scout, path, 0)
+            former.close()
+            didHear(replica, isFit: answer.isFit, leader: answer.leaderNodeID)
+        }
+    }
+
+    /// The nodes of its own group come first, because they must have links to it.
+    private func relays(to replica: Replica) -> [HostPort] {
+        ([replica.group] + directory.groups.filter { $0 != replica.group }).flatMap(directory.replicas)
+            .filter { known[$0.id]?.health != .unreachable && known[$0.id]?.relayAddress == nil }.map(\.address)
+    }
+
     func close() {
         let all = known
         (known, witness) = (FlatMap(), nil)
-        for (_, replica) in all { replica.channels.close() }
+        for (_, replica) in all { replica.close() }
     }
 }

@@ -101,10 +101,7 @@ final class RoutedCall {
         let now = clock.now
         let start = replica.seemsFit ? now : nil
         let number = groups.addForwarded(self)
-        sent = replica.channels.call(
-            ForwardedCall.methodPath, message.encoded(), at: replica.address,
-            timeout: call.deadline.map { max(1, $0 - min($0, now)) }
-        ) { [self] result in
+        sent = replica.forward(message, timeout: call.deadline.map { max(1, $0 - min($0, now)) }) { [self] result in
             groups.removeForwarded(number)
             let wasSent = sent.take()?.wasSent ?? true
             call.onCancel = nil
@@ -156,11 +153,7 @@ final class RoutedCall {
         let message = ForwardedCall(
             method: request.method.path, request: answer.response,
             routing: CallRouting(groupID: replica.group, clusterID: directory.clusterID, isAbandonedAnswer: true))
-        replica.channels.call(
-            ForwardedCall.methodPath, message.encoded(), at: replica.address, timeout: groups.patience
-        ) {
-            _ in
-        }
+        replica.forward(message, timeout: groups.patience) { _ in }
     }
 
     private func lose(_ status: GRPCStatus, at replica: Replicas.Replica, wasSent: Bool, keptSince start: Nanoseconds?)

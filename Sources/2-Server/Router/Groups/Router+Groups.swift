@@ -9,7 +9,8 @@ extension Router {
     /// Call it once, before `open`.
     package func serveGroups(by directory: any GroupDirectory) {
         groups = GroupRouter(directory, environment: environment, limits: limits)
-        serve { (call, _: ProbeGroupRequest) in
+        serve { [unowned self] (call, request: ProbeGroupRequest) in
+            if let relay = request.relay, let groups { return groups.relayProbe(call, relay) }
             call.respond(
                 ProbeGroupResponse(
                     clusterID: directory.clusterID, groupID: directory.ownGroup ?? .membership,

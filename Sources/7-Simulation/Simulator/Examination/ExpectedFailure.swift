@@ -14,13 +14,6 @@ struct ExpectedFailure: Sendable {
 
     static let all: [ExpectedFailure] = [
         .init(
-            name: "one broken link between two groups stalls workflows", issue: 72, rules: stall,
-            plan: """
-                nodes 3 shards 2 archive false
-                1 0 cutLink bothWays
-                """
-        ) { $0.hasGroups && $0.has("cutLink") },
-        .init(
             name: "no worker starts while the home is down", issue: 72, rules: stall,
             plan: """
                 nodes 1 shards 2 archive false

@@ -35,6 +35,7 @@ typedef struct Raftoral__SyncRegistryResponse Raftoral__SyncRegistryResponse;
 typedef struct Raftoral__SyncRegistryResponse__EndpointDigestsEntry Raftoral__SyncRegistryResponse__EndpointDigestsEntry;
 typedef struct Raftoral__ForwardedCall Raftoral__ForwardedCall;
 typedef struct Raftoral__CallRouting Raftoral__CallRouting;
+typedef struct Raftoral__Relay Raftoral__Relay;
 typedef struct Raftoral__ProbeGroupRequest Raftoral__ProbeGroupRequest;
 typedef struct Raftoral__ProbeGroupResponse Raftoral__ProbeGroupResponse;
 typedef struct Raftoral__FailRefusedTaskRequest Raftoral__FailRefusedTaskRequest;
@@ -663,19 +664,35 @@ struct  Raftoral__CallRouting
    */
   uint64_t hash;
   Raftoral__ShardNeed shard_need;
+  Raftoral__Relay *relay;
 };
 #define RAFTORAL__CALL_ROUTING__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__call_routing__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, {0,NULL}, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__SHARD_NEED__ANY_RANGE }
+    , 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, {0,NULL}, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__SHARD_NEED__ANY_RANGE, NULL }
+
+
+/*
+ * Asks the node that gets a call to pass it on, because the caller has no link to this one.
+ */
+struct  Raftoral__Relay
+{
+  ProtobufCMessage base;
+  uint64_t group_id;
+  uint64_t node_id;
+};
+#define RAFTORAL__RELAY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__relay__descriptor) \
+    , 0, 0 }
 
 
 struct  Raftoral__ProbeGroupRequest
 {
   ProtobufCMessage base;
+  Raftoral__Relay *relay;
 };
 #define RAFTORAL__PROBE_GROUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__probe_group_request__descriptor) \
-     }
+    , NULL }
 
 
 struct  Raftoral__ProbeGroupResponse
@@ -695,10 +712,14 @@ struct  Raftoral__ProbeGroupResponse
    * the present time of its log; 0: unknown
    */
   int64_t log_milliseconds;
+  /*
+   * nodes of release 0.4.0 ignore `relay`, and answer for themselves
+   */
+  protobuf_c_boolean is_relayed;
 };
 #define RAFTORAL__PROBE_GROUP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__probe_group_response__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0 }
 
 
 struct  Raftoral__FailRefusedTaskRequest
@@ -3773,6 +3794,25 @@ Raftoral__CallRouting *
 void   raftoral__call_routing__free_unpacked
                      (Raftoral__CallRouting *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Relay methods */
+void   raftoral__relay__init
+                     (Raftoral__Relay         *message);
+size_t raftoral__relay__get_packed_size
+                     (const Raftoral__Relay   *message);
+size_t raftoral__relay__pack
+                     (const Raftoral__Relay   *message,
+                      uint8_t             *out);
+size_t raftoral__relay__pack_to_buffer
+                     (const Raftoral__Relay   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Relay *
+       raftoral__relay__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__relay__free_unpacked
+                     (Raftoral__Relay *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__ProbeGroupRequest methods */
 void   raftoral__probe_group_request__init
                      (Raftoral__ProbeGroupRequest         *message);
@@ -6171,6 +6211,9 @@ typedef void (*Raftoral__ForwardedCall_Closure)
 typedef void (*Raftoral__CallRouting_Closure)
                  (const Raftoral__CallRouting *message,
                   void *closure_data);
+typedef void (*Raftoral__Relay_Closure)
+                 (const Raftoral__Relay *message,
+                  void *closure_data);
 typedef void (*Raftoral__ProbeGroupRequest_Closure)
                  (const Raftoral__ProbeGroupRequest *message,
                   void *closure_data);
@@ -7134,6 +7177,7 @@ extern const ProtobufCMessageDescriptor raftoral__sync_registry_response__descri
 extern const ProtobufCMessageDescriptor raftoral__sync_registry_response__endpoint_digests_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__call_routing__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__relay__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__probe_group_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__probe_group_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__fail_refused_task_request__descriptor;

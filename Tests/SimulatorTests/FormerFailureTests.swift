@@ -50,6 +50,11 @@ final class FormerFailureTests: XCTestCase {
         nodes 3 shards 2 archive false
         1 0 cutLink bothWays
         """,
+        "no worker starts while the home is down": """
+        nodes 1 shards 2 archive false
+        1 500 stopGroup 1 alone
+        2 500 restartWorkers all
+        """,
     ]
 
     func testNoneBreaksARule() throws {

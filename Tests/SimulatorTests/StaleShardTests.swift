@@ -129,7 +129,7 @@ final class StaleShardTests: ClusterOfShards {
             // The router hears of a split only after the turn that has applied it.
             router.isAmongGroups = false
             router.callShards(of: name, timeout: nil) { _ in
-                Temporal.DescribeNamespaceRequest(namespace: name)
+                Temporal.ListSchedulesRequest(namespace: name)
             } completion: {
                 outcome = $0.map(\.count)
             }

@@ -39,6 +39,7 @@ extension Shards {
         locate(UploadRunRequest.self)
         spread(ExportRunsRequest.self)
         locate(HoldRunRequest.self) { $0.workflowID }
+        spread(Temporal.DescribeNamespaceRequest.self)
         locate(Temporal.StartWorkflowExecutionRequest.self) { $0.workflowID }
         locate(Temporal.SignalWithStartWorkflowExecutionRequest.self) { $0.workflowID }
         locate(Temporal.GetWorkflowExecutionHistoryRequest.self) { $0.execution?.workflowID }

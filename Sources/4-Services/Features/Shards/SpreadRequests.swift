@@ -36,6 +36,27 @@ extension Temporal.ShutdownWorkerRequest: SpreadRequest {
     func spread(_ call: any ServiceCall, _: Router, _ workflows: Workflows) { workflows.lobbies?.shutDown(call, self) }
 }
 
+/// A worker does not start without the answer. So if the home is slow, any shard gives it from its copy of the settings.
+extension Temporal.DescribeNamespaceRequest: SpreadRequest {
+    func spread(_ call: any ServiceCall, _ router: Router, _ workflows: Workflows) {
+        var waiting: (any ServiceCall)? = call
+        let askOthers = workflows.node.clock.schedule(after: .milliseconds(500)) { [weak router] in
+            for hash in router?.firstHashes(of: namespaceName).dropFirst() ?? [] {
+                router?.call(self, at: .shard(namespaceName, hash: hash), for: call, timeout: nil) {
+                    if case .success(let answer) = $0 { waiting.take()?.respond(answer) }
+                }
+            }
+        }
+        router.call(self, at: .namespace(namespaceName), for: call, timeout: nil) {
+            askOthers.cancel()
+            if case .failure(let status) = $0, status.code == .notFound {
+                return waiting.take()?.failForUnknownNamespace(namespaceName) ?? ()
+            }
+            waiting.take()?.complete($0)
+        }
+    }
+}
+
 extension ListWorkflowsRequest: SpreadRequest {
     func spread(_ call: any ServiceCall, _ router: Router, _: Workflows) {
         guard onlyCount else {

@@ -14,14 +14,6 @@ struct ExpectedFailure: Sendable {
 
     static let all: [ExpectedFailure] = [
         .init(
-            name: "no worker starts while the home is down", issue: 72, rules: stall,
-            plan: """
-                nodes 1 shards 2 archive false
-                1 500 stopGroup 1 alone
-                2 500 restartWorkers all
-                """
-        ) { $0.has(["stopGroup", "1"]) && $0.has("restartWorkers") },
-        .init(
             name: "a node does not poll its own shard after an outage", issue: 72, rules: [.pollsGetTasks],
             plan: """
                 nodes 3 shards 2 archive false

@@ -55,6 +55,11 @@ final class FormerFailureTests: XCTestCase {
         1 500 stopGroup 1 alone
         2 500 restartWorkers all
         """,
+        "a node does not poll its own shard after an outage": """
+        nodes 3 shards 2 archive false
+        1 0 useNamespace a plain
+        2 2000 stopGroup 1 inOutage
+        """,
     ]
 
     func testNoneBreaksARule() throws {

@@ -336,7 +336,8 @@ public final class Cluster {
             writes.add(message, group: group.id, changesOnlyCommit: group.changesOnlyCommit(message))
         }
         // Unless a disk knows that the new members count, the old ones may be gone, and no leader could be elected.
-        if output.configurationChanged { writes.writeCommit(of: group.id) }
+        // The map of the namespaces must not go back in an outage after which group 0 has no majority.
+        if output.configurationChanged || group.id == .membership { writes.writeCommit(of: group.id) }
         if !output.answers.isEmpty { answers.append(contentsOf: output.answers) }
         guard group === localGroup.raft else { return followMembership() }
         fence.follow()

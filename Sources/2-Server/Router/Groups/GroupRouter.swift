@@ -26,8 +26,6 @@ import RaftoralTransport
 /// - A `ResendCallbacks` that a split overtakes is repeated, and its count omits the callbacks of the first attempt.
 /// - A worker's report without a namespace is sent to all groups, because a task token names no group.
 /// - A call between idle groups adds an entry to both logs.
-/// - A namespace that is created while group 0 has no leader can be reached only at the nodes of its own group, unless
-///   that is group 1.
 final class GroupRouter {
     /// The calls that wait at one node for one group, with 4 KiB for each besides its request. Further ones are refused.
     static let waitingByteCountMax = 64 << 20

@@ -78,6 +78,13 @@ final class RoutedCall {
         let (target, own) = (routing.target, trustsOwnState ? directory.ownGroup : nil)
         if case .group(let id) = target { return id }
         if let own, router.standing(of: target) == .owned { return own }
+        // The map lacks what a group could not tell group 0. Then each group is asked once, between the usual attempts.
+        if attemptCount % 2 == 1, attemptCount / 2 < directory.groups.count, case .shard(let name, let hash) = target,
+            case let known = directory.shards(ofNamespace: name), isWaitingForMove || !known.isEmpty,
+            !known.contains(where: { $0.range.contains(hash) })
+        {
+            return directory.groups[attemptCount / 2]
+        }
         if asksRegistry { return .firstWorkflows }
         if case .shardOfNumber(let number, let hash) = target {
             return directory.group(ofNamespaceNumber: number, hash: hash)

@@ -14,7 +14,12 @@ package struct ShardAnswer<Answer> {
 extension Router {
     /// A hint, in the order of the hashes. It is never empty, but may lack shards that are new.
     package func shards(of name: String) -> [(range: HashRange, group: GroupID)] {
-        let known = groups?.directory.shards(ofNamespace: name) ?? []
+        var known = groups?.directory.shards(ofNamespace: name) ?? []
+        if let own = groups?.directory.ownGroup, let range = rangeOfName(name),
+            !known.contains(where: { $0.range.contains(range.first) })
+        {
+            known.insert((range, own), at: known.count { $0.range.first < range.first })
+        }
         return known.isEmpty ? [(rangeOfName(name) ?? .whole, .firstWorkflows)] : known
     }
 

@@ -14,14 +14,6 @@ struct ExpectedFailure: Sendable {
 
     static let all: [ExpectedFailure] = [
         .init(
-            name: "a node does not poll its own shard after an outage", issue: 72, rules: [.pollsGetTasks],
-            plan: """
-                nodes 3 shards 2 archive false
-                1 0 useNamespace a plain
-                2 2000 stopGroup 1 inOutage
-                """
-        ) { $0.has("inOutage") },
-        .init(
             name: "a reset waits for a deleted child", issue: 72, rules: [.awaitedChildrenLive],
             plan: """
                 nodes 1 shards 2 archive false

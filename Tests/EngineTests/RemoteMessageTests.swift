@@ -464,6 +464,49 @@ final class RemoteMessageTests: XCTestCase {
         for id in [far, finished] { XCTAssertNil(there.machine.run(workflowID: id)) }
     }
 
+    /// One pass of the reconciler for `w`.
+    private func reconcile(isGone: Bool = false, isRewound: Bool = false) {
+        var command = Partners(of: here.run).questionsAboutChildren
+        command.partners = command.partners.compactMap { Partners(of: there.run(far)).answer(as: $0, expiry: 0) }
+        if isGone { (command.partners[0].fate, command.partners[0].isRewound) = (.gone, isRewound) }
+        XCTAssertTrue(command.changes(here.run, isRewound: false))
+        for _ in 0..<2 { here.apply(.settleWaits(command)) }
+        settle()
+    }
+
+    /// The sender has its answer, but a recovery of the receiver has lost the entry.
+    private func loseMessages(of bench: Bench) {
+        bench.pass(0)
+        for (run, remote) in open(in: bench) {
+            bench.apply(.answerMessages(run: run, answers: [MessageAnswer(id: remote.key.id, outcome: .done)]))
+        }
+    }
+
+    func test_aLostConfirmationAndALostEndAreSentAgain() throws {
+        here.complete(here.take(), .startChild(far))
+        here.apply(
+            .answerMessages(run: here.run.id.index, answers: [try XCTUnwrap(receive(try first(in: here), in: there))]))
+        loseMessages(of: here)
+        reconcile()
+        there.complete(there.take(far), .done)
+        loseMessages(of: there)
+        XCTAssertEqual(events("child"), [wholeChild[0]])
+        reconcile()
+        XCTAssertEqual(events("child"), wholeChild)
+    }
+
+    func test_aChildThatIsGoneCountsAsTerminatedUnlessItsGroupWasRecovered() {
+        here.complete(here.take(), .startChild(far))
+        settle()
+        here.complete(here.take())
+        reconcile(isGone: true, isRewound: true)
+        XCTAssertEqual(here.run.wait(awaitedMessage: nil)?.kind, .lost)
+        reconcile()
+        XCTAssertEqual(here.run.wait(awaitedMessage: nil)?.kind, .child)
+        reconcile(isGone: true)
+        XCTAssertEqual(events("child"), [wholeChild[0], "childWorkflowExecutionTerminated"])
+    }
+
     func test_aResetRepeatsNothingThatWasAnsweredAfterTheEnd() {
         let other = ids(of: there)[1]
         there.start(other)

@@ -60,6 +60,21 @@ final class FormerFailureTests: XCTestCase {
         1 0 useNamespace a plain
         2 2000 stopGroup 1 inOutage
         """,
+        "a reset waits for a deleted child": """
+        nodes 1 shards 2 archive false
+        1 0 start d plain refuse child a terminating idle
+        2 1000 terminate d current
+        3 2000 reset d newest last reapplying
+        4 2002 deleteRun a newest temporal
+        """,
+        "a revived parent waits for a child that is gone": """
+        nodes 1 shards 1 archive false
+        1 0 backUp
+        2 2000 start a plain refuse child d terminating idle
+        3 2600 export a
+        4 4000 restore plain
+        5 4100 revive a
+        """,
     ]
 
     func testNoneBreaksARule() throws {

@@ -4864,7 +4864,97 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[81] =
+void   raftoral__engine__partner__init
+                     (Raftoral__Engine__Partner         *message)
+{
+  static const Raftoral__Engine__Partner init_value = RAFTORAL__ENGINE__PARTNER__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__partner__get_packed_size
+                     (const Raftoral__Engine__Partner *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__partner__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__partner__pack
+                     (const Raftoral__Engine__Partner *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__partner__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__partner__pack_to_buffer
+                     (const Raftoral__Engine__Partner *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__partner__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__Partner *
+       raftoral__engine__partner__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__Partner *)
+     protobuf_c_message_unpack (&raftoral__engine__partner__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__partner__free_unpacked
+                     (Raftoral__Engine__Partner *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__partner__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__settle_waits__init
+                     (Raftoral__Engine__SettleWaits         *message)
+{
+  static const Raftoral__Engine__SettleWaits init_value = RAFTORAL__ENGINE__SETTLE_WAITS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__settle_waits__get_packed_size
+                     (const Raftoral__Engine__SettleWaits *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__settle_waits__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__settle_waits__pack
+                     (const Raftoral__Engine__SettleWaits *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__settle_waits__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__settle_waits__pack_to_buffer
+                     (const Raftoral__Engine__SettleWaits *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__settle_waits__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__SettleWaits *
+       raftoral__engine__settle_waits__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__SettleWaits *)
+     protobuf_c_message_unpack (&raftoral__engine__settle_waits__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__settle_waits__free_unpacked
+                     (Raftoral__Engine__SettleWaits *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__settle_waits__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[82] =
 {
   {
     "start",
@@ -5838,6 +5928,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "settle_waits",
+    401,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, settle_waits),
+    &raftoral__engine__settle_waits__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -5903,6 +6005,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   5,   /* field[5] = return_workflow_task */
   45,   /* field[45] = run_options */
   13,   /* field[13] = search_attributes */
+  81,   /* field[81] = settle_waits */
   1,   /* field[1] = signal */
   71,   /* field[71] = split */
   0,   /* field[0] = start */
@@ -5943,7 +6046,7 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 330, 78 },
   { 360, 79 },
   { 400, 80 },
-  { 0, 81 }
+  { 0, 82 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -5953,7 +6056,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  81,
+  82,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
   19,  raftoral__engine__execution_command__number_ranges,
@@ -14529,7 +14632,7 @@ const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor 
   (ProtobufCMessageInit) raftoral__engine__parent_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_child__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_child__field_descriptors[8] =
 {
   {
     "initiated_event_id",
@@ -14603,19 +14706,46 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_child__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_lost",
+    400,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingChild, is_lost),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_reminded",
+    401,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingChild, is_reminded),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_child__field_indices_by_name[] = {
   5,   /* field[5] = asks_for_slot */
   2,   /* field[2] = execution */
   0,   /* field[0] = initiated_event_id */
+  6,   /* field[6] = is_lost */
+  7,   /* field[7] = is_reminded */
   4,   /* field[4] = parent_close_policy */
   1,   /* field[1] = started_event_id */
   3,   /* field[3] = workflow_type */
 };
-static const ProtobufCIntRange raftoral__engine__pending_child__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_child__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 400, 6 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor =
 {
@@ -14625,10 +14755,10 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor =
   "Raftoral__Engine__PendingChild",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingChild),
-  6,
+  8,
   raftoral__engine__pending_child__field_descriptors,
   raftoral__engine__pending_child__field_indices_by_name,
-  1,  raftoral__engine__pending_child__number_ranges,
+  2,  raftoral__engine__pending_child__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_child__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -16683,6 +16813,199 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_timer__descriptor =
   (ProtobufCMessageInit) raftoral__engine__pending_timer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__engine__partner__field_descriptors[8] =
+{
+  {
+    "event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Partner, event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Partner, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_run_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Partner, first_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Partner, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "fate",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Partner, fate),
+    &raftoral__engine__partner_fate__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_run_id",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Partner, last_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "borrowed_index",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Partner, borrowed_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_rewound",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Partner, is_rewound),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__partner__field_indices_by_name[] = {
+  6,   /* field[6] = borrowed_index */
+  0,   /* field[0] = event_id */
+  4,   /* field[4] = fate */
+  2,   /* field[2] = first_run_id */
+  7,   /* field[7] = is_rewound */
+  5,   /* field[5] = last_run_id */
+  3,   /* field[3] = request_id */
+  1,   /* field[1] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__engine__partner__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 8 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__partner__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.Partner",
+  "Partner",
+  "Raftoral__Engine__Partner",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__Partner),
+  8,
+  raftoral__engine__partner__field_descriptors,
+  raftoral__engine__partner__field_indices_by_name,
+  1,  raftoral__engine__partner__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__partner__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__settle_waits__field_descriptors[3] =
+{
+  {
+    "run",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SettleWaits, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "partners",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__SettleWaits, n_partners),
+    offsetof(Raftoral__Engine__SettleWaits, partners),
+    &raftoral__engine__partner__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lent_index",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SettleWaits, lent_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__settle_waits__field_indices_by_name[] = {
+  2,   /* field[2] = lent_index */
+  1,   /* field[1] = partners */
+  0,   /* field[0] = run */
+};
+static const ProtobufCIntRange raftoral__engine__settle_waits__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__settle_waits__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.SettleWaits",
+  "SettleWaits",
+  "Raftoral__Engine__SettleWaits",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__SettleWaits),
+  3,
+  raftoral__engine__settle_waits__field_descriptors,
+  raftoral__engine__settle_waits__field_indices_by_name,
+  1,  raftoral__engine__settle_waits__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__settle_waits__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCEnumValue raftoral__engine__split_phase__enum_values_by_number[3] =
 {
   { "SPLIT_PHASE_ABORTED", "RAFTORAL__ENGINE__SPLIT_PHASE__SPLIT_PHASE_ABORTED", 0 },
@@ -16871,5 +17194,39 @@ const ProtobufCEnumDescriptor raftoral__engine__message_outcome__descriptor =
   raftoral__engine__message_outcome__enum_values_by_name,
   1,
   raftoral__engine__message_outcome__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue raftoral__engine__partner_fate__enum_values_by_number[5] =
+{
+  { "PARTNER_FATE_UNSPECIFIED", "RAFTORAL__ENGINE__PARTNER_FATE__PARTNER_FATE_UNSPECIFIED", 0 },
+  { "PARTNER_FATE_ALIVE", "RAFTORAL__ENGINE__PARTNER_FATE__PARTNER_FATE_ALIVE", 1 },
+  { "PARTNER_FATE_UNCONFIRMED", "RAFTORAL__ENGINE__PARTNER_FATE__PARTNER_FATE_UNCONFIRMED", 2 },
+  { "PARTNER_FATE_ENDED", "RAFTORAL__ENGINE__PARTNER_FATE__PARTNER_FATE_ENDED", 3 },
+  { "PARTNER_FATE_GONE", "RAFTORAL__ENGINE__PARTNER_FATE__PARTNER_FATE_GONE", 4 },
+};
+static const ProtobufCIntRange raftoral__engine__partner_fate__value_ranges[] = {
+{0, 0},{0, 5}
+};
+static const ProtobufCEnumValueIndex raftoral__engine__partner_fate__enum_values_by_name[5] =
+{
+  { "PARTNER_FATE_ALIVE", 1 },
+  { "PARTNER_FATE_ENDED", 3 },
+  { "PARTNER_FATE_GONE", 4 },
+  { "PARTNER_FATE_UNCONFIRMED", 2 },
+  { "PARTNER_FATE_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor raftoral__engine__partner_fate__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.engine.PartnerFate",
+  "PartnerFate",
+  "Raftoral__Engine__PartnerFate",
+  "raftoral.engine",
+  5,
+  raftoral__engine__partner_fate__enum_values_by_number,
+  5,
+  raftoral__engine__partner_fate__enum_values_by_name,
+  1,
+  raftoral__engine__partner_fate__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };

@@ -1249,7 +1249,7 @@ const ProtobufCMessageDescriptor raftoral__engine__nexus_attempts__descriptor =
   (ProtobufCMessageInit) raftoral__engine__nexus_attempts__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_operation__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_operation__field_descriptors[8] =
 {
   {
     "scheduled_event_id",
@@ -1335,20 +1335,34 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_operation__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_lost",
+    400,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingOperation, is_lost),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_operation__field_indices_by_name[] = {
   5,   /* field[5] = attempts */
   6,   /* field[6] = cancellation */
+  7,   /* field[7] = is_lost */
   1,   /* field[1] = scheduled */
   0,   /* field[0] = scheduled_event_id */
   2,   /* field[2] = scheduled_milliseconds */
   3,   /* field[3] = started_milliseconds */
   4,   /* field[4] = token */
 };
-static const ProtobufCIntRange raftoral__engine__pending_operation__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_operation__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 400, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_operation__descriptor =
 {
@@ -1358,10 +1372,10 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_operation__descriptor
   "Raftoral__Engine__PendingOperation",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingOperation),
-  7,
+  8,
   raftoral__engine__pending_operation__field_descriptors,
   raftoral__engine__pending_operation__field_indices_by_name,
-  1,  raftoral__engine__pending_operation__number_ranges,
+  2,  raftoral__engine__pending_operation__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_operation__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

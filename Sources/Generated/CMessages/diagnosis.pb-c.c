@@ -7533,7 +7533,7 @@ const ProtobufCMessageDescriptor raftoral__get_node_report_response__descriptor 
   (ProtobufCMessageInit) raftoral__get_node_report_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[30] =
+static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[31] =
 {
   { "WAIT_REASON_UNSPECIFIED", "RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_NO_WORKER", "RAFTORAL__WAIT_REASON__WAIT_REASON_NO_WORKER", 1 },
@@ -7565,11 +7565,12 @@ static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[30]
   { "WAIT_REASON_HELD", "RAFTORAL__WAIT_REASON__WAIT_REASON_HELD", 160 },
   { "WAIT_REASON_IMPORT", "RAFTORAL__WAIT_REASON__WAIT_REASON_IMPORT", 161 },
   { "WAIT_REASON_OTHER_SHARD", "RAFTORAL__WAIT_REASON__WAIT_REASON_OTHER_SHARD", 170 },
+  { "WAIT_REASON_LOST", "RAFTORAL__WAIT_REASON__WAIT_REASON_LOST", 171 },
 };
 static const ProtobufCIntRange raftoral__wait_reason__value_ranges[] = {
-{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{160, 27},{170, 29},{0, 30}
+{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{160, 27},{170, 29},{0, 31}
 };
-static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[30] =
+static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[31] =
 {
   { "WAIT_REASON_ACTIVITY", 8 },
   { "WAIT_REASON_ACTIVITY_FAILS", 3 },
@@ -7582,6 +7583,7 @@ static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[
   { "WAIT_REASON_HELD", 27 },
   { "WAIT_REASON_IMPORT", 28 },
   { "WAIT_REASON_LIMIT", 5 },
+  { "WAIT_REASON_LOST", 30 },
   { "WAIT_REASON_MESSAGE_LIMIT", 19 },
   { "WAIT_REASON_NEAR_LIMIT", 24 },
   { "WAIT_REASON_NO_HANDLER", 15 },
@@ -7609,9 +7611,9 @@ const ProtobufCEnumDescriptor raftoral__wait_reason__descriptor =
   "WaitReason",
   "Raftoral__WaitReason",
   "raftoral",
-  30,
+  31,
   raftoral__wait_reason__enum_values_by_number,
-  30,
+  31,
   raftoral__wait_reason__enum_values_by_name,
   7,
   raftoral__wait_reason__value_ranges,

@@ -289,6 +289,96 @@ void   raftoral__find_last_runs_response__free_unpacked
   assert(message->base.descriptor == &raftoral__find_last_runs_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__find_partners_request__init
+                     (Raftoral__FindPartnersRequest         *message)
+{
+  static const Raftoral__FindPartnersRequest init_value = RAFTORAL__FIND_PARTNERS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__find_partners_request__get_packed_size
+                     (const Raftoral__FindPartnersRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__find_partners_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__find_partners_request__pack
+                     (const Raftoral__FindPartnersRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__find_partners_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__find_partners_request__pack_to_buffer
+                     (const Raftoral__FindPartnersRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__find_partners_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__FindPartnersRequest *
+       raftoral__find_partners_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__FindPartnersRequest *)
+     protobuf_c_message_unpack (&raftoral__find_partners_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__find_partners_request__free_unpacked
+                     (Raftoral__FindPartnersRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__find_partners_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__find_partners_response__init
+                     (Raftoral__FindPartnersResponse         *message)
+{
+  static const Raftoral__FindPartnersResponse init_value = RAFTORAL__FIND_PARTNERS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__find_partners_response__get_packed_size
+                     (const Raftoral__FindPartnersResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__find_partners_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__find_partners_response__pack
+                     (const Raftoral__FindPartnersResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__find_partners_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__find_partners_response__pack_to_buffer
+                     (const Raftoral__FindPartnersResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__find_partners_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__FindPartnersResponse *
+       raftoral__find_partners_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__FindPartnersResponse *)
+     protobuf_c_message_unpack (&raftoral__find_partners_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__find_partners_response__free_unpacked
+                     (Raftoral__FindPartnersResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__find_partners_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor raftoral__deliver_messages_request__field_descriptors[3] =
 {
   {
@@ -684,16 +774,107 @@ const ProtobufCMessageDescriptor raftoral__find_last_runs_response__descriptor =
   (ProtobufCMessageInit) raftoral__find_last_runs_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor raftoral__message_service__method_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__find_partners_request__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FindPartnersRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "partners",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Raftoral__FindPartnersRequest, n_partners),
+    offsetof(Raftoral__FindPartnersRequest, partners),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__find_partners_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = partners */
+};
+static const ProtobufCIntRange raftoral__find_partners_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__find_partners_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.FindPartnersRequest",
+  "FindPartnersRequest",
+  "Raftoral__FindPartnersRequest",
+  "raftoral",
+  sizeof(Raftoral__FindPartnersRequest),
+  2,
+  raftoral__find_partners_request__field_descriptors,
+  raftoral__find_partners_request__field_indices_by_name,
+  1,  raftoral__find_partners_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__find_partners_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__find_partners_response__field_descriptors[1] =
+{
+  {
+    "partners",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Raftoral__FindPartnersResponse, n_partners),
+    offsetof(Raftoral__FindPartnersResponse, partners),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__find_partners_response__field_indices_by_name[] = {
+  0,   /* field[0] = partners */
+};
+static const ProtobufCIntRange raftoral__find_partners_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__find_partners_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.FindPartnersResponse",
+  "FindPartnersResponse",
+  "Raftoral__FindPartnersResponse",
+  "raftoral",
+  sizeof(Raftoral__FindPartnersResponse),
+  1,
+  raftoral__find_partners_response__field_descriptors,
+  raftoral__find_partners_response__field_indices_by_name,
+  1,  raftoral__find_partners_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__find_partners_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCMethodDescriptor raftoral__message_service__method_descriptors[4] =
 {
   { "DeliverMessages", &raftoral__deliver_messages_request__descriptor, &raftoral__deliver_messages_response__descriptor },
   { "ConfirmAnswers", &raftoral__confirm_answers_request__descriptor, &raftoral__confirm_answers_response__descriptor },
   { "FindLastRuns", &raftoral__find_last_runs_request__descriptor, &raftoral__find_last_runs_response__descriptor },
+  { "FindPartners", &raftoral__find_partners_request__descriptor, &raftoral__find_partners_response__descriptor },
 };
 const unsigned raftoral__message_service__method_indices_by_name[] = {
   1,        /* ConfirmAnswers */
   0,        /* DeliverMessages */
-  2         /* FindLastRuns */
+  2,        /* FindLastRuns */
+  3         /* FindPartners */
 };
 const ProtobufCServiceDescriptor raftoral__message_service__descriptor =
 {
@@ -702,7 +883,7 @@ const ProtobufCServiceDescriptor raftoral__message_service__descriptor =
   "MessageService",
   "Raftoral__MessageService",
   "raftoral",
-  3,
+  4,
   raftoral__message_service__method_descriptors,
   raftoral__message_service__method_indices_by_name
 };
@@ -729,6 +910,14 @@ void raftoral__message_service__find_last_runs(ProtobufCService *service,
 {
   assert(service->descriptor == &raftoral__message_service__descriptor);
   service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__message_service__find_partners(ProtobufCService *service,
+                                              const Raftoral__FindPartnersRequest *input,
+                                              Raftoral__FindPartnersResponse_Closure closure,
+                                              void *closure_data)
+{
+  assert(service->descriptor == &raftoral__message_service__descriptor);
+  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__message_service__init (Raftoral__MessageService_Service *service,
                                       Raftoral__MessageService_ServiceDestroy destroy)

@@ -105,5 +105,6 @@ package enum AllEngineMessages {
         PendingActivity.self,
         ActivityPause.self,
         PendingTimer.self,
+        Partner.self,
     ]
 }

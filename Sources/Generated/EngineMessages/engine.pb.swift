@@ -185,6 +185,42 @@ public enum MessageOutcome: ProtobufEnum {
     }
 }
 
+public enum PartnerFate: ProtobufEnum {
+    /// The group cannot tell.
+    case unspecified
+    /// It runs, or its end is on the way.
+    case alive
+    /// It waits for its parent.
+    case unconfirmed
+    /// And it sends nothing more.
+    case ended
+    case gone
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .unspecified
+        case 1: self = .alive
+        case 2: self = .unconfirmed
+        case 3: self = .ended
+        case 4: self = .gone
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .unspecified: 0
+        case .alive: 1
+        case .unconfirmed: 2
+        case .ended: 3
+        case .gone: 4
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 /// What the log says about the runs that SDK workers advance. Only inputs: what follows from them is found by applying them.
 /// The time of an entry stands in its envelope.
 public indirect enum ExecutionCommand: ComparedByEncoding {
@@ -329,6 +365,7 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case endSplit(ExecutionCommand.EndSplit)
     /// From protocol level 9 on.
     case forgetUpdate(ExecutionCommand.ForgetUpdate)
+    case settleWaits(ExecutionCommand.SettleWaits)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -427,6 +464,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 210: self = .split(try FieldReader.present(raw.pointee.split, "raftoral.engine.ExecutionCommand.split"))
         case 211: self = .endSplit(try FieldReader.present(raw.pointee.end_split, "raftoral.engine.ExecutionCommand.end_split"))
         case 400: self = .forgetUpdate(try FieldReader.present(raw.pointee.forget_update, "raftoral.engine.ExecutionCommand.forget_update"))
+        case 401: self = .settleWaits(try FieldReader.present(raw.pointee.settle_waits, "raftoral.engine.ExecutionCommand.settle_waits"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -434,6 +472,7 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .settleWaits(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(401, since: mark) }
         case .forgetUpdate(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(400, since: mark) }
         case .allot(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(360, since: mark) }
         case .copySettings(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(330, since: mark) }
@@ -5060,14 +5099,21 @@ public struct PendingChild: ComparedByEncoding {
     public var workflowType: String
     public var parentClosePolicy: Temporal.ParentClosePolicy
     public var asksForSlot: Bool
+    /// From protocol level 9 on.
+    /// no end will come, and none can be guessed.
+    public var isLost: Bool
+    /// It was found ended, and has been asked for its end again.
+    public var isReminded: Bool
 
-    public init(initiatedEventID: Int64 = 0, startedEventID: Int64 = 0, execution: Temporal.WorkflowExecution, workflowType: String = "", parentClosePolicy: Temporal.ParentClosePolicy = .unspecified, asksForSlot: Bool = false) {
+    public init(initiatedEventID: Int64 = 0, startedEventID: Int64 = 0, execution: Temporal.WorkflowExecution, workflowType: String = "", parentClosePolicy: Temporal.ParentClosePolicy = .unspecified, asksForSlot: Bool = false, isLost: Bool = false, isReminded: Bool = false) {
         self.initiatedEventID = initiatedEventID
         self.startedEventID = startedEventID
         self.execution = execution
         self.workflowType = workflowType
         self.parentClosePolicy = parentClosePolicy
         self.asksForSlot = asksForSlot
+        self.isLost = isLost
+        self.isReminded = isReminded
     }
 }
 
@@ -5091,11 +5137,15 @@ extension PendingChild: ProtobufMessage {
             execution: try FieldReader.messageOrBlank(raw.pointee.execution),
             workflowType: try FieldReader.text(raw.pointee.workflow_type, "raftoral.engine.PendingChild.workflow_type"),
             parentClosePolicy: Temporal.ParentClosePolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.parent_close_policy.rawValue)),
-            asksForSlot: raw.pointee.asks_for_slot != 0)
+            asksForSlot: raw.pointee.asks_for_slot != 0,
+            isLost: raw.pointee.is_lost != 0,
+            isReminded: raw.pointee.is_reminded != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isReminded { writer.varint(401, self.isReminded ? 1 : 0) }
+        if self.isLost { writer.varint(400, self.isLost ? 1 : 0) }
         if self.asksForSlot { writer.varint(6, self.asksForSlot ? 1 : 0) }
         if self.parentClosePolicy.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.parentClosePolicy.rawValue)) }
         if !self.workflowType.isEmpty { writer.text(4, self.workflowType) }
@@ -6436,5 +6486,106 @@ extension PendingTimer: ProtobufMessage {
         if self.fireMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.fireMilliseconds)) }
         if self.startedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.startedEventID)) }
         if !self.timerID.isEmpty { writer.text(1, self.timerID) }
+    }
+}
+
+/// A workflow for whose end a run waits: its child, or the handler of its Nexus operation.
+public struct Partner: ComparedByEncoding {
+    /// That has initiated the child, or scheduled the operation.
+    public var eventID: Int64
+    public var workflowID: String
+    /// Of a child.
+    public var firstRunID: String
+    /// Of an operation.
+    public var requestID: String
+    /// From the group that owns it.
+    public var fate: PartnerFate
+    public var lastRunID: String
+    public var borrowedIndex: LogIndex
+    /// That group has been restored or recovered, so it may have forgotten the partner.
+    public var isRewound: Bool
+
+    public init(eventID: Int64 = 0, workflowID: String = "", firstRunID: String = "", requestID: String = "", fate: PartnerFate = .unspecified, lastRunID: String = "", borrowedIndex: LogIndex = 0, isRewound: Bool = false) {
+        self.eventID = eventID
+        self.workflowID = workflowID
+        self.firstRunID = firstRunID
+        self.requestID = requestID
+        self.fate = fate
+        self.lastRunID = lastRunID
+        self.borrowedIndex = borrowedIndex
+        self.isRewound = isRewound
+    }
+}
+
+extension Partner: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__Partner
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__partner__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.Partner" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__partner__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            eventID: raw.pointee.event_id,
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.Partner.workflow_id"),
+            firstRunID: try FieldReader.text(raw.pointee.first_run_id, "raftoral.engine.Partner.first_run_id"),
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.Partner.request_id"),
+            fate: PartnerFate(rawValue: Int32(truncatingIfNeeded: raw.pointee.fate.rawValue)),
+            lastRunID: try FieldReader.text(raw.pointee.last_run_id, "raftoral.engine.Partner.last_run_id"),
+            borrowedIndex: try FieldReader.identifier(raw.pointee.borrowed_index, "raftoral.engine.Partner.borrowed_index"),
+            isRewound: raw.pointee.is_rewound != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.isRewound { writer.varint(8, self.isRewound ? 1 : 0) }
+        if self.borrowedIndex.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.borrowedIndex.rawValue)) }
+        if !self.lastRunID.isEmpty { writer.text(6, self.lastRunID) }
+        if self.fate.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.fate.rawValue)) }
+        if !self.requestID.isEmpty { writer.text(4, self.requestID) }
+        if !self.firstRunID.isEmpty { writer.text(3, self.firstRunID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if self.eventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.eventID)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// Tells a run what has become of its partners.
+    public struct SettleWaits: Equatable, Sendable {
+        public var run: LogIndex
+        public var partners: [Partner]
+        /// Of the run when it asked; 0: no child had its slot.
+        public var lentIndex: LogIndex
+
+        public init(run: LogIndex = 0, partners: [Partner] = [], lentIndex: LogIndex = 0) {
+            self.run = run
+            self.partners = partners
+            self.lentIndex = lentIndex
+        }
+    }
+}
+
+extension ExecutionCommand.SettleWaits: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__SettleWaits
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__settle_waits__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.SettleWaits.run"),
+            partners: try FieldReader.list(raw.pointee.n_partners, raw.pointee.partners) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.SettleWaits.partners") },
+            lentIndex: try FieldReader.identifier(raw.pointee.lent_index, "raftoral.engine.SettleWaits.lent_index"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.lentIndex.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.lentIndex.rawValue)) }
+        for element in self.partners.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }

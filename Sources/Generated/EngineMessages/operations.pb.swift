@@ -407,8 +407,10 @@ public struct PendingOperation: ComparedByEncoding {
     public var token: String
     public var attempts: NexusAttempts
     public var cancellation: Optional<OperationCancellation>
+    /// From protocol level 9 on: its workflow will not call back.
+    public var isLost: Bool
 
-    public init(scheduledEventID: Int64 = 0, scheduled: Temporal.NexusOperationScheduledEventAttributes, scheduledMilliseconds: Int64 = 0, startedMilliseconds: Int64 = 0, token: String = "", attempts: NexusAttempts, cancellation: OperationCancellation? = nil) {
+    public init(scheduledEventID: Int64 = 0, scheduled: Temporal.NexusOperationScheduledEventAttributes, scheduledMilliseconds: Int64 = 0, startedMilliseconds: Int64 = 0, token: String = "", attempts: NexusAttempts, cancellation: OperationCancellation? = nil, isLost: Bool = false) {
         self.scheduledEventID = scheduledEventID
         self.scheduled = scheduled
         self.scheduledMilliseconds = scheduledMilliseconds
@@ -416,6 +418,7 @@ public struct PendingOperation: ComparedByEncoding {
         self.token = token
         self.attempts = attempts
         self.cancellation = cancellation
+        self.isLost = isLost
     }
 }
 
@@ -440,11 +443,13 @@ extension PendingOperation: ProtobufMessage {
             startedMilliseconds: raw.pointee.started_milliseconds,
             token: try FieldReader.text(raw.pointee.token, "raftoral.engine.PendingOperation.token"),
             attempts: try FieldReader.messageOrBlank(raw.pointee.attempts),
-            cancellation: try FieldReader.message(raw.pointee.cancellation))
+            cancellation: try FieldReader.message(raw.pointee.cancellation),
+            isLost: raw.pointee.is_lost != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isLost { writer.varint(400, self.isLost ? 1 : 0) }
         if let value = self.cancellation { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
         do { let mark = writer.count; self.attempts.write(to: &writer); writer.header(6, since: mark) }
         if !self.token.isEmpty { writer.text(5, self.token) }

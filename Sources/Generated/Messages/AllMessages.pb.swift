@@ -262,6 +262,8 @@ package enum AllMessages {
         ConfirmAnswersResponse.self,
         FindLastRunsRequest.self,
         FindLastRunsResponse.self,
+        FindPartnersRequest.self,
+        FindPartnersResponse.self,
         PeerMessage.self,
         GetSignInRequest.self,
         GetSignInResponse.self,

@@ -221,6 +221,7 @@ extension Method {
         Method("/raftoral.MessageService/DeliverMessages", role: .peer, audit: .none, level: 8, size: .peer),
         Method("/raftoral.MessageService/ConfirmAnswers", role: .peer, audit: .none, level: 8, size: .peer),
         Method("/raftoral.MessageService/FindLastRuns", role: .peer, audit: .none, level: 8, size: .peer),
+        Method("/raftoral.MessageService/FindPartners", role: .peer, audit: .none, level: 9, size: .peer, target: "namespace=1"),
         Method("/grpc.health.v1.Health/Check", role: .anyone, audit: .none),
         Method("/grpc.health.v1.Health/Watch", role: .anyone, audit: .none),
         Method("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", role: .reader, audit: .none),

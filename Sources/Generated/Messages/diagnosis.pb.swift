@@ -29,6 +29,8 @@ public enum WaitReason: ProtobufEnum {
     case held
     /// A message to another shard has no answer, or a parent there does not confirm its child.
     case otherShard
+    /// A child, or the workflow of an operation, will not report its end.
+    case lost
     /// Only of problems.
     /// an import that is unfinished.
     case `import`
@@ -97,6 +99,7 @@ public enum WaitReason: ProtobufEnum {
         case 160: self = .held
         case 161: self = .`import`
         case 170: self = .otherShard
+        case 171: self = .lost
         default: self = .unrecognized(rawValue)
         }
     }
@@ -133,6 +136,7 @@ public enum WaitReason: ProtobufEnum {
         case .held: 160
         case .`import`: 161
         case .otherShard: 170
+        case .lost: 171
         case .unrecognized(let number): number
         }
     }

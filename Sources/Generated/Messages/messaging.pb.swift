@@ -233,11 +233,82 @@ extension FindLastRunsResponse: ProtobufMessage {
     }
 }
 
+public struct FindPartnersRequest: WireMessage {
+    public var namespace: String
+    /// Partner of temporal/engine.proto.
+    public var partners: [[UInt8]]
+
+    public init(namespace: String = "", partners: [[UInt8]] = []) {
+        self.namespace = namespace
+        self.partners = partners
+    }
+}
+
+extension FindPartnersRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__FindPartnersRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__find_partners_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.FindPartnersRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__find_partners_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.FindPartnersRequest.namespace"),
+            partners: try FieldReader.list(raw.pointee.n_partners, raw.pointee.partners) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.partners.reversed() { writer.bytes(2, element) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct FindPartnersResponse: WireMessage {
+    /// In the same order, with their fates.
+    public var partners: [[UInt8]]
+
+    public init(partners: [[UInt8]] = []) {
+        self.partners = partners
+    }
+}
+
+extension FindPartnersResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__FindPartnersResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__find_partners_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.FindPartnersResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__find_partners_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            partners: try FieldReader.list(raw.pointee.n_partners, raw.pointee.partners) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.partners.reversed() { writer.bytes(1, element) }
+    }
+}
+
 /// The paths of `raftoral.MessageService`.
 public enum MessageServicePath {
     public static let deliverMessages = "/raftoral.MessageService/DeliverMessages"
     public static let confirmAnswers = "/raftoral.MessageService/ConfirmAnswers"
     public static let findLastRuns = "/raftoral.MessageService/FindLastRuns"
+    public static let findPartners = "/raftoral.MessageService/FindPartners"
 }
 
 extension DeliverMessagesRequest: MethodRequest {
@@ -253,4 +324,10 @@ extension ConfirmAnswersRequest: MethodRequest {
 extension FindLastRunsRequest: MethodRequest {
     package typealias Answer = FindLastRunsResponse
     package static var methodPath: String { MessageServicePath.findLastRuns }
+}
+
+extension FindPartnersRequest: MethodRequest {
+    package typealias Answer = FindPartnersResponse
+    package static var methodPath: String { MessageServicePath.findPartners }
+    package var requestedNamespace: String { namespace }
 }

@@ -51,7 +51,7 @@ export function remedies(problem) {
   /** @param {string} verb */
   const batch = (verb, label = verb) =>
     !problem.isOfActivities && actionButton(label, async () => (await import("./bulk.js")).bulk(verb, query, problem), "", ns);
-  if (isDown() || /MESSAGE_LIMIT|HELD|OTHER_SHARD/.test(reason)) return null;
+  if (isDown() || /MESSAGE_LIMIT|HELD|OTHER_SHARD|REASON_LOST/.test(reason)) return null;
   if (cause === "non-determinism") return batch("Reset", "Reset…");
   if (taskQueue === FUNCTION_QUEUE) return null;
   if (scheduleId) return see("See schedule", "schedules", { id: scheduleId });

@@ -11,12 +11,12 @@ package struct Wait: Sendable {
         case workflowPaused = 95
         case messageLimit = 150
         case held = 180
-        case otherShard = 400
+        case otherShard = 400, lost
 
         /// Whether runs that wait for this are stuck, or become so with time.
         package var mayBeStuck: Bool {
             rawValue <= Self.activityFails.rawValue || self == .queuedOperation || self == .operationFails
-                || self == .messageLimit || self == .held || self == .otherShard
+                || self == .messageLimit || self == .held || self == .otherShard || self == .lost
         }
     }
 
@@ -100,7 +100,7 @@ extension Execution {
         if let task = workflowTask.pending {
             return Wait(kind: .workflowTask, queue: queue, sinceMilliseconds: task.startedMilliseconds)
         }
-        if let wait = waitForOtherShard(in: queue) { return wait }
+        if let wait = waitForOtherShard(in: queue) ?? Partners(of: self).waitForLost(in: queue) { return wait }
         if state.firstTaskMilliseconds > 0 {
             return Wait(kind: .delayedStart, queue: queue, untilMilliseconds: state.firstTaskMilliseconds)
         }

@@ -88,6 +88,7 @@ extension ExecutionCommand {
         case .split(let command): type(of: command).requiredLevel
         case .endSplit(let command): type(of: command).requiredLevel
         case .forgetUpdate(let command): type(of: command).requiredLevel
+        case .settleWaits(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -173,6 +174,7 @@ extension ExecutionCommand {
         case .split(let command): command.runTarget
         case .endSplit(let command): command.runTarget
         case .forgetUpdate(let command): command.runTarget
+        case .settleWaits(let command): command.runTarget
         }
     }
     var needsNamespace: Bool {
@@ -258,6 +260,7 @@ extension ExecutionCommand {
         case .split(let command): command.needsNamespace
         case .endSplit(let command): command.needsNamespace
         case .forgetUpdate(let command): command.needsNamespace
+        case .settleWaits(let command): command.needsNamespace
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -343,6 +346,7 @@ extension ExecutionCommand {
         case .split(let command): command.receivers(from: run)
         case .endSplit(let command): command.receivers(from: run)
         case .forgetUpdate(let command): command.receivers(from: run)
+        case .settleWaits(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -428,6 +432,7 @@ extension ExecutionCommand {
         case .split(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .endSplit(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .forgetUpdate(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .settleWaits(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -513,6 +518,7 @@ extension ExecutionCommand {
         case .split(let command): command.expectedTasks
         case .endSplit(let command): command.expectedTasks
         case .forgetUpdate(let command): command.expectedTasks
+        case .settleWaits(let command): command.expectedTasks
         }
     }
     package var traits: CommandTraits {
@@ -598,6 +604,7 @@ extension ExecutionCommand {
         case .split(let command): command.traits
         case .endSplit(let command): command.traits
         case .forgetUpdate(let command): command.traits
+        case .settleWaits(let command): command.traits
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -683,6 +690,7 @@ extension ExecutionCommand {
         case .split(let command): try command.apply(in: engine, &change)
         case .endSplit(let command): try command.apply(in: engine, &change)
         case .forgetUpdate(let command): try command.apply(in: engine, &change)
+        case .settleWaits(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil) -> Self {
@@ -927,5 +935,8 @@ extension ExecutionCommand {
     }
     @inlinable package static func forgetUpdate(workflowID: String = "", updateID: String = "", run: LogIndex = 0) -> Self {
         .forgetUpdate(.init(workflowID: workflowID, updateID: updateID, run: run))
+    }
+    @inlinable package static func settleWaits(run: LogIndex = 0, partners: [Partner] = [], lentIndex: LogIndex = 0) -> Self {
+        .settleWaits(.init(run: run, partners: partners, lentIndex: lentIndex))
     }
 }

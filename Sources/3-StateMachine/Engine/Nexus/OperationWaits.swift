@@ -35,3 +35,10 @@ extension PendingOperation {
         return wait
     }
 }
+
+extension OperationPart {
+    func settle(_ partner: Partner) {
+        guard let index = operationIndex(ofEvent: partner.eventID), partner.fate != .unspecified else { return }
+        run.state.operations[index].isLost = partner.fate != .alive
+    }
+}

@@ -6,6 +6,9 @@ import RaftoralTemporalMessages
 // child gives the slot back at its end. Each step is a message, and moves the slot within one entry, so no other run can take it
 // in between. A child whose parent has ended keeps the slot as its own.
 extension SlotPart {
+    /// The names of the loans that the run has given and taken; 0: none.
+    var loans: (lent: LogIndex, borrowed: LogIndex) { (run.state.lentIndex, run.state.borrowedIndex) }
+
     func askParent() {
         if let parent = run.state.parent { send(.ask, to: parent.execution) }
     }

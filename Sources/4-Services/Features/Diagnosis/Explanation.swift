@@ -48,7 +48,7 @@ struct Explanation {
             switch reason {
             case .noWorker: group.cause.isEmpty ? [queue] : [queue, cause]
             case .backlog: [queue]
-            case .held, .otherShard: [cause]
+            case .held, .otherShard, .lost: [cause]
             case .limit: [group.kind == .admission ? type : queue, cause]
             case .workflowTaskFails, .messageLimit: [type, cause]
             case .activityFails, .operationFails: [(WaitColumn.activity.rawValue, group.activity), cause]
@@ -135,6 +135,9 @@ struct Explanation {
         case .messageLimit:
             return "\(type) waits for a signal or an update, but has reached the limit of \(group.cause) for one run."
         case .held: return ofHold.summary
+        case .lost:
+            return
+                "\(type) waits for the \(group.cause) \"\(name)\", which a restore, a recovery or an import has lost."
         case .otherShard:
             return group.cause == Wait.parent
                 ? "The parent \"\(name)\" in another shard has not confirmed the start of its child."
@@ -186,6 +189,9 @@ struct Explanation {
             return
                 "Cancel, reset or terminate these workflows. Change their code to continue as new before it reaches the limit."
         case .held: return ofHold.remedy
+        case .lost:
+            return
+                "Find out whether it has done its work. Then reset the workflow to before its start, or terminate the workflow."
         case .otherShard:
             return "Check the groups with 'raftoral group list', and the network between their leaders. "
                 + (group.cause == Wait.parent

@@ -172,7 +172,7 @@ extension WaitGroup {
 extension WaitReason {
     static let stuck: [WaitReason] = [
         .noWorker, .workflowTaskFails, .activityFails, .backlog, .limit, .operationFails, .noHandler, .messageLimit,
-        .held, .otherShard,
+        .held, .otherShard, .lost,
     ]
     static let all =
         stuck + [.queued, .workflowTask, .activity, .paused, .child, .timer, .delayedStart, .signal]
@@ -196,6 +196,7 @@ extension WaitReason {
             case .delayedStart: .delayedStart
             case .signal: .signal
             case .held: .held
+            case .lost: .lost
             case .messageLimit: .messageLimit
             }
     }

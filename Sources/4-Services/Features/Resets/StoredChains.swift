@@ -26,6 +26,23 @@ struct StoredChains: Sendable {
         }?.runID
     }
 
+    /// Returns the partner with its fate, or without one if a run is damaged.
+    func find(_ asked: Partner, in database: StateDatabase) throws(StorageError) -> Partner {
+        let rows = try database.statement(
+            "SELECT run FROM run_states INDEXED BY states_by_workflow WHERE namespace = ? AND workflow_id = ? ORDER BY closed_ms DESC, run DESC"
+        )
+        try rows.bind([.int(namespace), .text(asked.workflowID)])
+        defer { rows.reset() }
+        let reader = RunReader(database, group: .firstWorkflows)
+        while try rows.step() {
+            guard case .success(let run)? = try reader.runWithoutEvents(LogIndex(rows.number(0))) else { return asked }
+            if let found = Partners(of: run).answer(as: asked, expiry: expiry) { return found }
+        }
+        var gone = asked
+        gone.fate = .gone
+        return gone
+    }
+
     private func find(
         _ workflowID: String, endedFrom milliseconds: Int64, _ direction: StaticString, in database: StateDatabase,
         where isWanted: (ExecutionState) -> Bool

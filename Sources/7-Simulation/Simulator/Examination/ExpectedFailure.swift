@@ -14,27 +14,6 @@ struct ExpectedFailure: Sendable {
 
     static let all: [ExpectedFailure] = [
         .init(
-            name: "a reset waits for a deleted child", issue: 72, rules: [.awaitedChildrenLive],
-            plan: """
-                nodes 1 shards 2 archive false
-                1 0 start d plain refuse child a terminating idle
-                2 1000 terminate d current
-                3 2000 reset d newest last reapplying
-                4 2002 deleteRun a newest temporal
-                """
-        ) { $0.hasGroups && $0.has("deleteRun", "revive") && $0.has("reset", "repairRun", "repair") },
-        .init(
-            name: "a revived parent waits for a child that is gone", issue: 72, rules: [.awaitedChildrenLive],
-            plan: """
-                nodes 1 shards 1 archive false
-                1 0 backUp
-                2 2000 start a plain refuse child d terminating idle
-                3 2600 export a
-                4 4000 restore plain
-                5 4100 revive a
-                """
-        ) { $0.has("revive") && $0.has("restore", "afterOutage", "deleteRun") },
-        .init(
             name: "a worker keeps its cache of a revived run", issue: 73, rules: [.decisionsFollowHistory],
             plan: """
                 nodes 1 shards 1 archive false

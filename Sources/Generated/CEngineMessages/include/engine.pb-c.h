@@ -144,6 +144,8 @@ typedef struct Raftoral__Engine__PendingWorkflowTask Raftoral__Engine__PendingWo
 typedef struct Raftoral__Engine__PendingActivity Raftoral__Engine__PendingActivity;
 typedef struct Raftoral__Engine__ActivityPause Raftoral__Engine__ActivityPause;
 typedef struct Raftoral__Engine__PendingTimer Raftoral__Engine__PendingTimer;
+typedef struct Raftoral__Engine__Partner Raftoral__Engine__Partner;
+typedef struct Raftoral__Engine__SettleWaits Raftoral__Engine__SettleWaits;
 
 
 /* --- enums --- */
@@ -207,6 +209,26 @@ typedef enum _Raftoral__Engine__MessageOutcome {
   RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_REFUSED = 7
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__MESSAGE_OUTCOME)
 } Raftoral__Engine__MessageOutcome;
+typedef enum _Raftoral__Engine__PartnerFate {
+  /*
+   * the group cannot tell
+   */
+  RAFTORAL__ENGINE__PARTNER_FATE__PARTNER_FATE_UNSPECIFIED = 0,
+  /*
+   * it runs, or its end is on the way
+   */
+  RAFTORAL__ENGINE__PARTNER_FATE__PARTNER_FATE_ALIVE = 1,
+  /*
+   * it waits for its parent
+   */
+  RAFTORAL__ENGINE__PARTNER_FATE__PARTNER_FATE_UNCONFIRMED = 2,
+  /*
+   * and it sends nothing more
+   */
+  RAFTORAL__ENGINE__PARTNER_FATE__PARTNER_FATE_ENDED = 3,
+  RAFTORAL__ENGINE__PARTNER_FATE__PARTNER_FATE_GONE = 4
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__PARTNER_FATE)
+} Raftoral__Engine__PartnerFate;
 
 /* --- messages --- */
 
@@ -292,7 +314,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DROP_STRAYS = 300,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_SPLIT = 210,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_SPLIT = 211,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_FORGET_UPDATE = 400
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_FORGET_UPDATE = 400,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_SETTLE_WAITS = 401
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -566,6 +589,7 @@ struct  Raftoral__Engine__ExecutionCommand
      * from protocol level 9 on
      */
     Raftoral__Engine__ForgetUpdate *forget_update;
+    Raftoral__Engine__SettleWaits *settle_waits;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -2964,10 +2988,21 @@ struct  Raftoral__Engine__PendingChild
   char *workflow_type;
   Temporal__Api__Enums__V1__ParentClosePolicy parent_close_policy;
   protobuf_c_boolean asks_for_slot;
+  /*
+   * From protocol level 9 on.
+   */
+  /*
+   * no end will come, and none can be guessed
+   */
+  protobuf_c_boolean is_lost;
+  /*
+   * it was found ended, and has been asked for its end again
+   */
+  protobuf_c_boolean is_reminded;
 };
 #define RAFTORAL__ENGINE__PENDING_CHILD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_child__descriptor) \
-    , 0, 0, NULL, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__PARENT_CLOSE_POLICY__PARENT_CLOSE_POLICY_UNSPECIFIED, 0 }
+    , 0, 0, NULL, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__PARENT_CLOSE_POLICY__PARENT_CLOSE_POLICY_UNSPECIFIED, 0, 0, 0 }
 
 
 typedef enum {
@@ -3495,6 +3530,60 @@ struct  Raftoral__Engine__PendingTimer
 #define RAFTORAL__ENGINE__PENDING_TIMER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_timer__descriptor) \
     , (char *)protobuf_c_empty_string, 0, 0 }
+
+
+/*
+ * A workflow for whose end a run waits: its child, or the handler of its Nexus operation.
+ */
+struct  Raftoral__Engine__Partner
+{
+  ProtobufCMessage base;
+  /*
+   * that has initiated the child, or scheduled the operation
+   */
+  int64_t event_id;
+  char *workflow_id;
+  /*
+   * of a child
+   */
+  char *first_run_id;
+  /*
+   * of an operation
+   */
+  char *request_id;
+  /*
+   * From the group that owns it.
+   */
+  Raftoral__Engine__PartnerFate fate;
+  char *last_run_id;
+  uint64_t borrowed_index;
+  /*
+   * that group has been restored or recovered, so it may have forgotten the partner
+   */
+  protobuf_c_boolean is_rewound;
+};
+#define RAFTORAL__ENGINE__PARTNER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__partner__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__ENGINE__PARTNER_FATE__PARTNER_FATE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+/*
+ * Tells a run what has become of its partners.
+ */
+struct  Raftoral__Engine__SettleWaits
+{
+  ProtobufCMessage base;
+  uint64_t run;
+  size_t n_partners;
+  Raftoral__Engine__Partner **partners;
+  /*
+   * of the run when it asked; 0: no child had its slot
+   */
+  uint64_t lent_index;
+};
+#define RAFTORAL__ENGINE__SETTLE_WAITS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__settle_waits__descriptor) \
+    , 0, 0,NULL, 0 }
 
 
 /* Raftoral__Engine__ExecutionCommand methods */
@@ -5551,6 +5640,44 @@ Raftoral__Engine__PendingTimer *
 void   raftoral__engine__pending_timer__free_unpacked
                      (Raftoral__Engine__PendingTimer *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__Partner methods */
+void   raftoral__engine__partner__init
+                     (Raftoral__Engine__Partner         *message);
+size_t raftoral__engine__partner__get_packed_size
+                     (const Raftoral__Engine__Partner   *message);
+size_t raftoral__engine__partner__pack
+                     (const Raftoral__Engine__Partner   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__partner__pack_to_buffer
+                     (const Raftoral__Engine__Partner   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__Partner *
+       raftoral__engine__partner__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__partner__free_unpacked
+                     (Raftoral__Engine__Partner *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__SettleWaits methods */
+void   raftoral__engine__settle_waits__init
+                     (Raftoral__Engine__SettleWaits         *message);
+size_t raftoral__engine__settle_waits__get_packed_size
+                     (const Raftoral__Engine__SettleWaits   *message);
+size_t raftoral__engine__settle_waits__pack
+                     (const Raftoral__Engine__SettleWaits   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__settle_waits__pack_to_buffer
+                     (const Raftoral__Engine__SettleWaits   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__SettleWaits *
+       raftoral__engine__settle_waits__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__settle_waits__free_unpacked
+                     (Raftoral__Engine__SettleWaits *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Engine__ExecutionCommand_Closure)
@@ -5895,6 +6022,12 @@ typedef void (*Raftoral__Engine__ActivityPause_Closure)
 typedef void (*Raftoral__Engine__PendingTimer_Closure)
                  (const Raftoral__Engine__PendingTimer *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__Partner_Closure)
+                 (const Raftoral__Engine__Partner *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__SettleWaits_Closure)
+                 (const Raftoral__Engine__SettleWaits *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -5907,6 +6040,7 @@ extern const ProtobufCEnumDescriptor    raftoral__engine__loan_step__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__stub_task__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__activity_outcome__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__message_outcome__descriptor;
+extern const ProtobufCEnumDescriptor    raftoral__engine__partner_fate__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__task_token__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor;
@@ -6021,6 +6155,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task_
 extern const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__activity_pause__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__pending_timer__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__partner__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__settle_waits__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -249,10 +249,14 @@ struct  Raftoral__Engine__PendingOperation
   char *token;
   Raftoral__Engine__NexusAttempts *attempts;
   Raftoral__Engine__OperationCancellation *cancellation;
+  /*
+   * from protocol level 9 on: its workflow will not call back
+   */
+  protobuf_c_boolean is_lost;
 };
 #define RAFTORAL__ENGINE__PENDING_OPERATION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_operation__descriptor) \
-    , 0, NULL, 0, 0, (char *)protobuf_c_empty_string, NULL, NULL }
+    , 0, NULL, 0, 0, (char *)protobuf_c_empty_string, NULL, NULL, 0 }
 
 
 struct  Raftoral__Engine__OperationCancellation

@@ -113,6 +113,10 @@ typedef enum _Raftoral__WaitReason {
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_OTHER_SHARD = 170,
   /*
+   * a child, or the workflow of an operation, will not report its end
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_LOST = 171,
+  /*
    * Only of problems.
    */
   /*

@@ -23,6 +23,8 @@ typedef struct Raftoral__FindLastRunsRequest Raftoral__FindLastRunsRequest;
 typedef struct Raftoral__FindLastRunsRequest__WorkflowsEntry Raftoral__FindLastRunsRequest__WorkflowsEntry;
 typedef struct Raftoral__FindLastRunsResponse Raftoral__FindLastRunsResponse;
 typedef struct Raftoral__FindLastRunsResponse__LastRunsEntry Raftoral__FindLastRunsResponse__LastRunsEntry;
+typedef struct Raftoral__FindPartnersRequest Raftoral__FindPartnersRequest;
+typedef struct Raftoral__FindPartnersResponse Raftoral__FindPartnersResponse;
 
 
 /* --- enums --- */
@@ -165,6 +167,35 @@ struct  Raftoral__FindLastRunsResponse
     , 0,NULL }
 
 
+struct  Raftoral__FindPartnersRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  /*
+   * Partner of temporal/engine.proto
+   */
+  size_t n_partners;
+  ProtobufCBinaryData *partners;
+};
+#define RAFTORAL__FIND_PARTNERS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__find_partners_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0,NULL }
+
+
+struct  Raftoral__FindPartnersResponse
+{
+  ProtobufCMessage base;
+  /*
+   * in the same order, with their fates
+   */
+  size_t n_partners;
+  ProtobufCBinaryData *partners;
+};
+#define RAFTORAL__FIND_PARTNERS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__find_partners_response__descriptor) \
+    , 0,NULL }
+
+
 /* Raftoral__DeliverMessagesRequest methods */
 void   raftoral__deliver_messages_request__init
                      (Raftoral__DeliverMessagesRequest         *message);
@@ -285,6 +316,44 @@ Raftoral__FindLastRunsResponse *
 void   raftoral__find_last_runs_response__free_unpacked
                      (Raftoral__FindLastRunsResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__FindPartnersRequest methods */
+void   raftoral__find_partners_request__init
+                     (Raftoral__FindPartnersRequest         *message);
+size_t raftoral__find_partners_request__get_packed_size
+                     (const Raftoral__FindPartnersRequest   *message);
+size_t raftoral__find_partners_request__pack
+                     (const Raftoral__FindPartnersRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__find_partners_request__pack_to_buffer
+                     (const Raftoral__FindPartnersRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__FindPartnersRequest *
+       raftoral__find_partners_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__find_partners_request__free_unpacked
+                     (Raftoral__FindPartnersRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__FindPartnersResponse methods */
+void   raftoral__find_partners_response__init
+                     (Raftoral__FindPartnersResponse         *message);
+size_t raftoral__find_partners_response__get_packed_size
+                     (const Raftoral__FindPartnersResponse   *message);
+size_t raftoral__find_partners_response__pack
+                     (const Raftoral__FindPartnersResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__find_partners_response__pack_to_buffer
+                     (const Raftoral__FindPartnersResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__FindPartnersResponse *
+       raftoral__find_partners_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__find_partners_response__free_unpacked
+                     (Raftoral__FindPartnersResponse *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__DeliverMessagesRequest_Closure)
@@ -311,6 +380,12 @@ typedef void (*Raftoral__FindLastRunsResponse__LastRunsEntry_Closure)
 typedef void (*Raftoral__FindLastRunsResponse_Closure)
                  (const Raftoral__FindLastRunsResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__FindPartnersRequest_Closure)
+                 (const Raftoral__FindPartnersRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__FindPartnersResponse_Closure)
+                 (const Raftoral__FindPartnersResponse *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -330,6 +405,10 @@ struct Raftoral__MessageService_Service
                          const Raftoral__FindLastRunsRequest *input,
                          Raftoral__FindLastRunsResponse_Closure closure,
                          void *closure_data);
+  void (*find_partners)(Raftoral__MessageService_Service *service,
+                        const Raftoral__FindPartnersRequest *input,
+                        Raftoral__FindPartnersResponse_Closure closure,
+                        void *closure_data);
 };
 typedef void (*Raftoral__MessageService_ServiceDestroy)(Raftoral__MessageService_Service *);
 void raftoral__message_service__init (Raftoral__MessageService_Service *service,
@@ -340,7 +419,8 @@ void raftoral__message_service__init (Raftoral__MessageService_Service *service,
     { RAFTORAL__MESSAGE_SERVICE__BASE_INIT,\
       function_prefix__ ## deliver_messages,\
       function_prefix__ ## confirm_answers,\
-      function_prefix__ ## find_last_runs  }
+      function_prefix__ ## find_last_runs,\
+      function_prefix__ ## find_partners  }
 void raftoral__message_service__deliver_messages(ProtobufCService *service,
                                                  const Raftoral__DeliverMessagesRequest *input,
                                                  Raftoral__DeliverMessagesResponse_Closure closure,
@@ -353,6 +433,10 @@ void raftoral__message_service__find_last_runs(ProtobufCService *service,
                                                const Raftoral__FindLastRunsRequest *input,
                                                Raftoral__FindLastRunsResponse_Closure closure,
                                                void *closure_data);
+void raftoral__message_service__find_partners(ProtobufCService *service,
+                                              const Raftoral__FindPartnersRequest *input,
+                                              Raftoral__FindPartnersResponse_Closure closure,
+                                              void *closure_data);
 
 /* --- descriptors --- */
 
@@ -364,6 +448,8 @@ extern const ProtobufCMessageDescriptor raftoral__find_last_runs_request__descri
 extern const ProtobufCMessageDescriptor raftoral__find_last_runs_request__workflows_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__find_last_runs_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__find_last_runs_response__last_runs_entry__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__find_partners_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__find_partners_response__descriptor;
 extern const ProtobufCServiceDescriptor raftoral__message_service__descriptor;
 
 PROTOBUF_C__END_DECLS

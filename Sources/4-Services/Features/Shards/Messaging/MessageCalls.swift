@@ -97,4 +97,27 @@ struct MessageCalls {
             }
         }
     }
+
+    func findPartners(_ call: any ServiceCall, _ request: FindPartnersRequest) {
+        guard let partners = try? request.partners.map({ try Partner(decoding: $0) }) else {
+            return call.fail(.invalidArgument, "the partners cannot be read")
+        }
+        workflows.read(for: call) { engine in
+            guard let namespace = engine.namespaces[request.namespace] else { return call.failAsMoved() }
+            // A child may have yet to arrive.
+            guard namespace.record.journal?.isUnfinished != true else { return call.respond(FindPartnersResponse()) }
+            let chains = StoredChains(
+                namespace: namespace.number, expiry: namespace.expiry(at: engine.newestMilliseconds))
+            let (owned, isRewound) = (OwnedRows(namespace), engine.rewoundIndex > 0)
+            workflows.runs.scan(for: call, of: namespace.number) { database throws(StorageError) in
+                try partners.map { asked throws(StorageError) in
+                    var partner = owned.contains(id: asked.workflowID) ? try chains.find(asked, in: database) : asked
+                    partner.isRewound = isRewound
+                    return partner.encoded()
+                }
+            } completion: {
+                call.respond(FindPartnersResponse(partners: $0))
+            }
+        }
+    }
 }

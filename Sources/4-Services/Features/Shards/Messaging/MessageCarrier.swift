@@ -26,8 +26,7 @@ import RaftoralWorkflows
 /// - the parent is reset: the new run sends the message under the same id, and then adopts the child. An ended child
 ///   reports its end again.
 /// - the child is deleted before that adoption: its end waits for the adoption, which keeps the run. If an ended parent
-///   has refused the end before the reset, the result is unknown. The new run then waits, because a guess could repeat
-///   the child's work.
+///   has refused the end before the reset, the result is unknown, and `WaitReconciler` reports the child as terminated.
 ///
 /// Rejected: One watermark from the oldest unanswered message of all groups. A group that is down would keep all others
 /// from deleting any answer, and idle groups would have to report.

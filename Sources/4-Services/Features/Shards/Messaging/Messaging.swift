@@ -22,6 +22,8 @@ package final class Messaging: Feature {
         let calls = MessageCalls(workflows: workflows)
         router.serve(calls.deliver)
         router.serve(calls.confirm)
+        router.serve(calls.findPartners)
+        workflows.add(WaitReconciler(workflows))
         workflows.add(MessageCarrier(workflows, router))
         workflows.add(AnswerSweeper(workflows, router))
     }

@@ -125,11 +125,11 @@ final class LobbyTests: ClusterOfLobbies {
         request.taskQueueMetadata = .init(maxTasksPerSecond: .init(value: 2))
         let worker = open(request, count: 4, repeats: true)
         letTimePass(.milliseconds(4_300))
-        XCTAssertEqual(worker.answers.count, 10)
+        XCTAssertEqual(worker.answers.count, 9, "one at once, and one every half second")
         let queue = try call(
             Temporal.DescribeTaskQueueRequest(
                 namespace: namespace, taskQueue: .init(name: "q"), taskQueueType: .activity))
-        XCTAssertEqual(queue.stats?.approximateBacklogCount, 10)
+        XCTAssertEqual(queue.stats?.approximateBacklogCount, 11)
         XCTAssertEqual(queue.pollers.map(\.identity), ["ada"])
         XCTAssertEqual(queue.effectiveRateLimit?.requestsPerSecond, 2)
     }

@@ -6439,6 +6439,141 @@ void   raftoral__end_backup_response__free_unpacked
   assert(message->base.descriptor == &raftoral__end_backup_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__reserve_turns_request__init
+                     (Raftoral__ReserveTurnsRequest         *message)
+{
+  static const Raftoral__ReserveTurnsRequest init_value = RAFTORAL__RESERVE_TURNS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__reserve_turns_request__get_packed_size
+                     (const Raftoral__ReserveTurnsRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__reserve_turns_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__reserve_turns_request__pack
+                     (const Raftoral__ReserveTurnsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__reserve_turns_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__reserve_turns_request__pack_to_buffer
+                     (const Raftoral__ReserveTurnsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__reserve_turns_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ReserveTurnsRequest *
+       raftoral__reserve_turns_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ReserveTurnsRequest *)
+     protobuf_c_message_unpack (&raftoral__reserve_turns_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__reserve_turns_request__free_unpacked
+                     (Raftoral__ReserveTurnsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__reserve_turns_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__turn_wish__init
+                     (Raftoral__TurnWish         *message)
+{
+  static const Raftoral__TurnWish init_value = RAFTORAL__TURN_WISH__INIT;
+  *message = init_value;
+}
+size_t raftoral__turn_wish__get_packed_size
+                     (const Raftoral__TurnWish *message)
+{
+  assert(message->base.descriptor == &raftoral__turn_wish__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__turn_wish__pack
+                     (const Raftoral__TurnWish *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__turn_wish__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__turn_wish__pack_to_buffer
+                     (const Raftoral__TurnWish *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__turn_wish__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__TurnWish *
+       raftoral__turn_wish__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__TurnWish *)
+     protobuf_c_message_unpack (&raftoral__turn_wish__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__turn_wish__free_unpacked
+                     (Raftoral__TurnWish *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__turn_wish__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__reserve_turns_response__init
+                     (Raftoral__ReserveTurnsResponse         *message)
+{
+  static const Raftoral__ReserveTurnsResponse init_value = RAFTORAL__RESERVE_TURNS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__reserve_turns_response__get_packed_size
+                     (const Raftoral__ReserveTurnsResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__reserve_turns_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__reserve_turns_response__pack
+                     (const Raftoral__ReserveTurnsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__reserve_turns_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__reserve_turns_response__pack_to_buffer
+                     (const Raftoral__ReserveTurnsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__reserve_turns_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ReserveTurnsResponse *
+       raftoral__reserve_turns_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ReserveTurnsResponse *)
+     protobuf_c_message_unpack (&raftoral__reserve_turns_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__reserve_turns_response__free_unpacked
+                     (Raftoral__ReserveTurnsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__reserve_turns_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor raftoral__run_nexus_task_request__field_descriptors[5] =
 {
   {
@@ -17428,6 +17563,159 @@ const ProtobufCMessageDescriptor raftoral__end_backup_response__descriptor =
   (ProtobufCMessageInit) raftoral__end_backup_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__reserve_turns_request__field_descriptors[2] =
+{
+  {
+    "namespace_number",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ReserveTurnsRequest, namespace_number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "wishes",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__ReserveTurnsRequest, n_wishes),
+    offsetof(Raftoral__ReserveTurnsRequest, wishes),
+    &raftoral__turn_wish__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__reserve_turns_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace_number */
+  1,   /* field[1] = wishes */
+};
+static const ProtobufCIntRange raftoral__reserve_turns_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__reserve_turns_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ReserveTurnsRequest",
+  "ReserveTurnsRequest",
+  "Raftoral__ReserveTurnsRequest",
+  "raftoral",
+  sizeof(Raftoral__ReserveTurnsRequest),
+  2,
+  raftoral__reserve_turns_request__field_descriptors,
+  raftoral__reserve_turns_request__field_indices_by_name,
+  1,  raftoral__reserve_turns_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__reserve_turns_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__turn_wish__field_descriptors[3] =
+{
+  {
+    "rate",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TurnWish, rate),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "interval_nanoseconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TurnWish, interval_nanoseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TurnWish, count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__turn_wish__field_indices_by_name[] = {
+  2,   /* field[2] = count */
+  1,   /* field[1] = interval_nanoseconds */
+  0,   /* field[0] = rate */
+};
+static const ProtobufCIntRange raftoral__turn_wish__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__turn_wish__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.TurnWish",
+  "TurnWish",
+  "Raftoral__TurnWish",
+  "raftoral",
+  sizeof(Raftoral__TurnWish),
+  3,
+  raftoral__turn_wish__field_descriptors,
+  raftoral__turn_wish__field_indices_by_name,
+  1,  raftoral__turn_wish__number_ranges,
+  (ProtobufCMessageInit) raftoral__turn_wish__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__reserve_turns_response__field_descriptors[1] =
+{
+  {
+    "delay_nanoseconds",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__ReserveTurnsResponse, n_delay_nanoseconds),
+    offsetof(Raftoral__ReserveTurnsResponse, delay_nanoseconds),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__reserve_turns_response__field_indices_by_name[] = {
+  0,   /* field[0] = delay_nanoseconds */
+};
+static const ProtobufCIntRange raftoral__reserve_turns_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__reserve_turns_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ReserveTurnsResponse",
+  "ReserveTurnsResponse",
+  "Raftoral__ReserveTurnsResponse",
+  "raftoral",
+  sizeof(Raftoral__ReserveTurnsResponse),
+  1,
+  raftoral__reserve_turns_response__field_descriptors,
+  raftoral__reserve_turns_response__field_indices_by_name,
+  1,  raftoral__reserve_turns_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__reserve_turns_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCEnumValue raftoral__shard_need__enum_values_by_number[4] =
 {
   { "ANY_RANGE", "RAFTORAL__SHARD_NEED__ANY_RANGE", 0 },
@@ -17746,7 +18034,7 @@ const ProtobufCEnumDescriptor raftoral__id_conflict__descriptor =
   raftoral__id_conflict__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[22] =
+static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[23] =
 {
   { "SendMessage", &raftoral__raft_message__descriptor, &raftoral__message_response__descriptor },
   { "Discover", &raftoral__discovery_request__descriptor, &raftoral__discovery_response__descriptor },
@@ -17769,6 +18057,7 @@ static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptor
   { "CompleteNexusOperation", &raftoral__complete_nexus_operation_request__descriptor, &raftoral__complete_nexus_operation_response__descriptor },
   { "ReportUsage", &raftoral__report_usage_request__descriptor, &raftoral__report_usage_response__descriptor },
   { "PromptUsage", &raftoral__prompt_usage_request__descriptor, &raftoral__prompt_usage_response__descriptor },
+  { "ReserveTurns", &raftoral__reserve_turns_request__descriptor, &raftoral__reserve_turns_response__descriptor },
   { "SyncRegistry", &raftoral__sync_registry_request__descriptor, &raftoral__sync_registry_response__descriptor },
 };
 const unsigned raftoral__raft_service__method_indices_by_name[] = {
@@ -17788,11 +18077,12 @@ const unsigned raftoral__raft_service__method_indices_by_name[] = {
   4,        /* ReadImage */
   7,        /* ReportInstances */
   19,        /* ReportUsage */
+  21,        /* ReserveTurns */
   12,        /* ReturnTask */
   14,        /* RunNexusTask */
   0,        /* SendMessage */
   3,        /* StreamMessages */
-  21,        /* SyncRegistry */
+  22,        /* SyncRegistry */
   15         /* SyncShard */
 };
 const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
@@ -17802,7 +18092,7 @@ const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
   "RaftService",
   "Raftoral__RaftService",
   "raftoral",
-  22,
+  23,
   raftoral__raft_service__method_descriptors,
   raftoral__raft_service__method_indices_by_name
 };
@@ -17974,13 +18264,21 @@ void raftoral__raft_service__prompt_usage(ProtobufCService *service,
   assert(service->descriptor == &raftoral__raft_service__descriptor);
   service->invoke(service, 20, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__raft_service__reserve_turns(ProtobufCService *service,
+                                           const Raftoral__ReserveTurnsRequest *input,
+                                           Raftoral__ReserveTurnsResponse_Closure closure,
+                                           void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 21, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__raft_service__sync_registry(ProtobufCService *service,
                                            const Raftoral__SyncRegistryRequest *input,
                                            Raftoral__SyncRegistryResponse_Closure closure,
                                            void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 21, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 22, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                    Raftoral__RaftService_ServiceDestroy destroy)

@@ -26,6 +26,7 @@ extension Method {
         Method("/raftoral.RaftService/CompleteNexusOperation", role: .peer, audit: .none, level: 8, size: .peer),
         Method("/raftoral.RaftService/ReportUsage", role: .peer, audit: .none, level: 8, node: .leader, size: .peer),
         Method("/raftoral.RaftService/PromptUsage", role: .peer, audit: .none, level: 8, node: .leader),
+        Method("/raftoral.RaftService/ReserveTurns", role: .peer, audit: .none, level: 9, node: .leader),
         Method("/raftoral.RaftService/SyncRegistry", role: .peer, audit: .none, level: 8, size: .peer),
         Method("/raftoral.WorkflowService/StartWorkflow", role: .operator_, audit: .change, namespace: .existing, needsRuns: true, whenUnready: .leaves, target: "namespace=6 workflowId=1 workflowType=2", answeredTarget: "workflowId=1 runId=130 runId=2"),
         Method("/raftoral.WorkflowService/GetWorkflowResult", role: .reader, audit: .none, namespace: .existing, needsRuns: true, whenUnready: .fails, target: "namespace=3 workflowId=1 runId=130 runId=2"),

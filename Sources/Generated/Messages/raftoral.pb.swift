@@ -6557,6 +6557,119 @@ extension EndBackupResponse: ProtobufMessage {
     }
 }
 
+/// Asks for the next free time of each rate.
+public struct ReserveTurnsRequest: WireMessage {
+    public var namespaceNumber: UInt32
+    public var wishes: [TurnWish]
+
+    public init(namespaceNumber: UInt32 = 0, wishes: [TurnWish] = []) {
+        self.namespaceNumber = namespaceNumber
+        self.wishes = wishes
+    }
+}
+
+extension ReserveTurnsRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__ReserveTurnsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__reserve_turns_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ReserveTurnsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__reserve_turns_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespaceNumber: raw.pointee.namespace_number,
+            wishes: try FieldReader.list(raw.pointee.n_wishes, raw.pointee.wishes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ReserveTurnsRequest.wishes") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.wishes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if self.namespaceNumber != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.namespaceNumber)) }
+    }
+}
+
+/// Tasks that are to leave one after the other.
+public struct TurnWish: WireMessage {
+    /// The hash of the task queue, with the fairness key if the rate is that of a key.
+    public var rate: UInt64
+    public var intervalNanoseconds: UInt64
+    public var count: UInt32
+
+    public init(rate: UInt64 = 0, intervalNanoseconds: UInt64 = 0, count: UInt32 = 0) {
+        self.rate = rate
+        self.intervalNanoseconds = intervalNanoseconds
+        self.count = count
+    }
+}
+
+extension TurnWish: ProtobufMessage {
+    public typealias Raw = Raftoral__TurnWish
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__turn_wish__init(raw) }
+    public static var protobufName: StaticString { "raftoral.TurnWish" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__turn_wish__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            rate: raw.pointee.rate,
+            intervalNanoseconds: raw.pointee.interval_nanoseconds,
+            count: raw.pointee.count)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.count != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.count)) }
+        if self.intervalNanoseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.intervalNanoseconds)) }
+        if self.rate != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.rate)) }
+    }
+}
+
+/// The turns are reserved.
+public struct ReserveTurnsResponse: WireMessage {
+    /// Until the first task of each wish may leave.
+    public var delayNanoseconds: [UInt64]
+
+    public init(delayNanoseconds: [UInt64] = []) {
+        self.delayNanoseconds = delayNanoseconds
+    }
+}
+
+extension ReserveTurnsResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__ReserveTurnsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__reserve_turns_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ReserveTurnsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__reserve_turns_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            delayNanoseconds: FieldReader.numbers(raw.pointee.n_delay_nanoseconds, raw.pointee.delay_nanoseconds))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.delayNanoseconds.isEmpty { let mark = writer.count; for element in self.delayNanoseconds.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(1, since: mark) }
+    }
+}
+
 /// The paths of `raftoral.RaftService`.
 public enum RaftServicePath {
     public static let sendMessage = "/raftoral.RaftService/SendMessage"
@@ -6580,6 +6693,7 @@ public enum RaftServicePath {
     public static let completeNexusOperation = "/raftoral.RaftService/CompleteNexusOperation"
     public static let reportUsage = "/raftoral.RaftService/ReportUsage"
     public static let promptUsage = "/raftoral.RaftService/PromptUsage"
+    public static let reserveTurns = "/raftoral.RaftService/ReserveTurns"
     public static let syncRegistry = "/raftoral.RaftService/SyncRegistry"
 }
 
@@ -6682,6 +6796,11 @@ extension ReportUsageRequest: MethodRequest {
 extension PromptUsageRequest: MethodRequest {
     package typealias Answer = PromptUsageResponse
     package static var methodPath: String { RaftServicePath.promptUsage }
+}
+
+extension ReserveTurnsRequest: MethodRequest {
+    package typealias Answer = ReserveTurnsResponse
+    package static var methodPath: String { RaftServicePath.reserveTurns }
 }
 
 extension SyncRegistryRequest: MethodRequest {

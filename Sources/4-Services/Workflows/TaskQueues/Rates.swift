@@ -3,7 +3,7 @@ import RaftoralBase
 /// How many activities a queue may hand out each second, as an operator has set it, or else as its workers ask for it.
 struct RateLimit {
     var configured: Double?
-    /// The part of the rate that this shard may use.
+    /// The part of the rate that this shard may use. It is below 1 while the home gives no turns.
     var fraction: Double = 1
     private var asked: Double?
     private var askedAt: Nanoseconds = 0
@@ -68,6 +68,8 @@ struct KeyRates {
 final class QueueRates {
     var whole = RateLimit()
     var ofKeys = KeyRates()
+    /// Only in a spread namespace.
+    var turns: RateTurns?
 }
 
 /// Events each second, over the last 15 to 30 s.

@@ -21,6 +21,7 @@ extension TaskDispatcher {
                 break
             }
         }
+        if let turns = queue.rates.turns { rateSharing?.ask(for: queue, turns) }
         readBacklog(of: queue)
         queue.timer?.cancel()
         queue.timer = nil
@@ -67,11 +68,12 @@ extension TaskDispatcher {
             wakeAt = now + .milliseconds(TaskPacing.pacingMilliseconds)
             return nil
         }
-        return queue.next { lane in
-            let time = nextTaskAt(of: lane, in: queue)
+        func hasCome(_ time: Nanoseconds) -> Bool {
             if time > now { wakeAt = min(wakeAt, time) }
             return time <= now
         }
+        let entry = queue.next { hasCome(nextTaskAt(of: $0, in: queue)) && hasCome(queue.turn(of: $0, now: now)) }
+        return entry != nil && hasCome(queue.turn(of: nil, now: now)) ? entry : nil
     }
 
     /// When the rate of its key lets a task leave; `.max` while its limit does not.
@@ -94,8 +96,9 @@ extension TaskDispatcher {
     private func spend(_ priority: TaskPriority, of queue: TaskQueue) {
         queue.servedAt = now
         queue.rates.whole.spend(now: queue.servedAt)
+        queue.rates.turns?.spend(priority.fairnessKey)
         guard let rate = queue.settings?.tasksPerSecondPerKey else { return }
-        let share = rate * queue.weight(of: priority) * queue.range.fraction
+        let share = rate * queue.weight(of: priority) * queue.rates.whole.fraction
         queue.rates.ofKeys.spend(priority.fairnessKey, perSecond: share, now: now)
     }
 

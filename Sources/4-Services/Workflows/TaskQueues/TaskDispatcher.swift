@@ -47,6 +47,7 @@ package final class TaskDispatcher {
     private(set) lazy var staleCaches = StaleCaches(self)
     private(set) lazy var weakTarget = WeakTarget(self)
     private(set) lazy var notices = TaskNotices(self)
+    var rateSharing: RateSharing?
     let returns: TaskReturns
     let batcher: HandOutBatcher
     let startedAt: Nanoseconds

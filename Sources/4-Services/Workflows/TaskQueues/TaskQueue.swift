@@ -135,7 +135,7 @@ package final class TaskQueue {
     /// The workers of a spread namespace, whose polls wait in lobbies.
     var watches: QueueWatches?
     /// Of its shard. A split that narrows it drops the queue.
-    var range = HashRange.whole { didSet { rates.whole.fraction = range.fraction } }
+    var range = HashRange.whole
     /// When a worker last polled, and which ones do.
     package var polledAt: Nanoseconds = 0
     private(set) var identities: [UTF8Key: (time: Nanoseconds, capabilities: [UInt8])] = [:]

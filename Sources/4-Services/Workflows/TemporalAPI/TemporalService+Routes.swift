@@ -78,6 +78,7 @@ extension TemporalService {
         let lobbies = Lobbies(on: node, router)
         workflows.add(lobbies)
         workflows.lobbies = lobbies
+        dispatcher.rateSharing = RateSharing(dispatcher, router)
     }
 }
 

@@ -164,6 +164,9 @@ typedef struct Raftoral__ReadBackupRequest Raftoral__ReadBackupRequest;
 typedef struct Raftoral__ReadBackupResponse Raftoral__ReadBackupResponse;
 typedef struct Raftoral__EndBackupRequest Raftoral__EndBackupRequest;
 typedef struct Raftoral__EndBackupResponse Raftoral__EndBackupResponse;
+typedef struct Raftoral__ReserveTurnsRequest Raftoral__ReserveTurnsRequest;
+typedef struct Raftoral__TurnWish Raftoral__TurnWish;
+typedef struct Raftoral__ReserveTurnsResponse Raftoral__ReserveTurnsResponse;
 
 
 /* --- enums --- */
@@ -3430,6 +3433,56 @@ struct  Raftoral__EndBackupResponse
      }
 
 
+/*
+ * Asks for the next free time of each rate.
+ */
+struct  Raftoral__ReserveTurnsRequest
+{
+  ProtobufCMessage base;
+  uint32_t namespace_number;
+  size_t n_wishes;
+  Raftoral__TurnWish **wishes;
+};
+#define RAFTORAL__RESERVE_TURNS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__reserve_turns_request__descriptor) \
+    , 0, 0,NULL }
+
+
+/*
+ * Tasks that are to leave one after the other.
+ */
+struct  Raftoral__TurnWish
+{
+  ProtobufCMessage base;
+  /*
+   * the hash of the task queue, with the fairness key if the rate is that of a key
+   */
+  uint64_t rate;
+  uint64_t interval_nanoseconds;
+  uint32_t count;
+};
+#define RAFTORAL__TURN_WISH__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__turn_wish__descriptor) \
+    , 0, 0, 0 }
+
+
+/*
+ * The turns are reserved.
+ */
+struct  Raftoral__ReserveTurnsResponse
+{
+  ProtobufCMessage base;
+  /*
+   * until the first task of each wish may leave
+   */
+  size_t n_delay_nanoseconds;
+  uint64_t *delay_nanoseconds;
+};
+#define RAFTORAL__RESERVE_TURNS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__reserve_turns_response__descriptor) \
+    , 0,NULL }
+
+
 /* Raftoral__RunNexusTaskRequest methods */
 void   raftoral__run_nexus_task_request__init
                      (Raftoral__RunNexusTaskRequest         *message);
@@ -6149,6 +6202,63 @@ Raftoral__EndBackupResponse *
 void   raftoral__end_backup_response__free_unpacked
                      (Raftoral__EndBackupResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__ReserveTurnsRequest methods */
+void   raftoral__reserve_turns_request__init
+                     (Raftoral__ReserveTurnsRequest         *message);
+size_t raftoral__reserve_turns_request__get_packed_size
+                     (const Raftoral__ReserveTurnsRequest   *message);
+size_t raftoral__reserve_turns_request__pack
+                     (const Raftoral__ReserveTurnsRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__reserve_turns_request__pack_to_buffer
+                     (const Raftoral__ReserveTurnsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ReserveTurnsRequest *
+       raftoral__reserve_turns_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__reserve_turns_request__free_unpacked
+                     (Raftoral__ReserveTurnsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__TurnWish methods */
+void   raftoral__turn_wish__init
+                     (Raftoral__TurnWish         *message);
+size_t raftoral__turn_wish__get_packed_size
+                     (const Raftoral__TurnWish   *message);
+size_t raftoral__turn_wish__pack
+                     (const Raftoral__TurnWish   *message,
+                      uint8_t             *out);
+size_t raftoral__turn_wish__pack_to_buffer
+                     (const Raftoral__TurnWish   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__TurnWish *
+       raftoral__turn_wish__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__turn_wish__free_unpacked
+                     (Raftoral__TurnWish *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__ReserveTurnsResponse methods */
+void   raftoral__reserve_turns_response__init
+                     (Raftoral__ReserveTurnsResponse         *message);
+size_t raftoral__reserve_turns_response__get_packed_size
+                     (const Raftoral__ReserveTurnsResponse   *message);
+size_t raftoral__reserve_turns_response__pack
+                     (const Raftoral__ReserveTurnsResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__reserve_turns_response__pack_to_buffer
+                     (const Raftoral__ReserveTurnsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ReserveTurnsResponse *
+       raftoral__reserve_turns_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__reserve_turns_response__free_unpacked
+                     (Raftoral__ReserveTurnsResponse *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__RunNexusTaskRequest_Closure)
@@ -6598,6 +6708,15 @@ typedef void (*Raftoral__EndBackupRequest_Closure)
 typedef void (*Raftoral__EndBackupResponse_Closure)
                  (const Raftoral__EndBackupResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__ReserveTurnsRequest_Closure)
+                 (const Raftoral__ReserveTurnsRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__TurnWish_Closure)
+                 (const Raftoral__TurnWish *message,
+                  void *closure_data);
+typedef void (*Raftoral__ReserveTurnsResponse_Closure)
+                 (const Raftoral__ReserveTurnsResponse *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -6689,6 +6808,10 @@ struct Raftoral__RaftService_Service
                        const Raftoral__PromptUsageRequest *input,
                        Raftoral__PromptUsageResponse_Closure closure,
                        void *closure_data);
+  void (*reserve_turns)(Raftoral__RaftService_Service *service,
+                        const Raftoral__ReserveTurnsRequest *input,
+                        Raftoral__ReserveTurnsResponse_Closure closure,
+                        void *closure_data);
   void (*sync_registry)(Raftoral__RaftService_Service *service,
                         const Raftoral__SyncRegistryRequest *input,
                         Raftoral__SyncRegistryResponse_Closure closure,
@@ -6722,6 +6845,7 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
       function_prefix__ ## complete_nexus_operation,\
       function_prefix__ ## report_usage,\
       function_prefix__ ## prompt_usage,\
+      function_prefix__ ## reserve_turns,\
       function_prefix__ ## sync_registry  }
 void raftoral__raft_service__send_message(ProtobufCService *service,
                                           const Raftoral__RaftMessage *input,
@@ -6807,6 +6931,10 @@ void raftoral__raft_service__prompt_usage(ProtobufCService *service,
                                           const Raftoral__PromptUsageRequest *input,
                                           Raftoral__PromptUsageResponse_Closure closure,
                                           void *closure_data);
+void raftoral__raft_service__reserve_turns(ProtobufCService *service,
+                                           const Raftoral__ReserveTurnsRequest *input,
+                                           Raftoral__ReserveTurnsResponse_Closure closure,
+                                           void *closure_data);
 void raftoral__raft_service__sync_registry(ProtobufCService *service,
                                            const Raftoral__SyncRegistryRequest *input,
                                            Raftoral__SyncRegistryResponse_Closure closure,
@@ -7306,6 +7434,9 @@ extern const ProtobufCMessageDescriptor raftoral__read_backup_request__descripto
 extern const ProtobufCMessageDescriptor raftoral__read_backup_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__end_backup_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__end_backup_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__reserve_turns_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__turn_wish__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__reserve_turns_response__descriptor;
 extern const ProtobufCServiceDescriptor raftoral__raft_service__descriptor;
 extern const ProtobufCServiceDescriptor raftoral__workflow_service__descriptor;
 extern const ProtobufCServiceDescriptor raftoral__variable_service__descriptor;

@@ -34,6 +34,8 @@ extension GroupRecord {
     package var isSplit: Bool { sourceGroupID != 0 }
     /// Whether the group owns namespaces, or can be given some.
     package var exists: Bool { phase == .serving || phase == .awaited }
+    /// Of a split: it is committed.
+    package var hasServed: Bool { exists || phase == .removed }
 }
 
 extension MembershipState {

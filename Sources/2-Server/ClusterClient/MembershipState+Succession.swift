@@ -7,6 +7,8 @@ extension MembershipState {
         var next = self
         for place in groups.indices {
             let isPresent = present.contains(groups[place].groupID)
+            next.groups[place].removedMilliseconds = 0
+            if !isPresent, groups[place].phase == .removed { continue }
             if !isPresent, groups[place].phase != .aborted {
                 next.groups[place].abortReason = "the cluster continues from an earlier time"
             }
@@ -19,7 +21,7 @@ extension MembershipState {
     /// What the group is last known to have had of the namespaces that are spread now. Later splits may have taken some of it.
     package func lastShards(of group: GroupID) -> [NamespacePlace] {
         func halvings(_ plans: [GroupRecord]) -> [NamespacePlace] {
-            plans.filter(\.exists).flatMap(\.namespaces).filter { !$0.keptHashRange.isWhole }
+            plans.filter(\.hasServed).flatMap(\.namespaces).filter { !$0.keptHashRange.isWhole }
         }
         // Only a claim shows that a namespace still exists. That of a source may be older than its halving.
         let (claimed, halved) = (claims.flatMap(\.namespaces), Set(halvings(groups).map(\.id)))

@@ -93,7 +93,7 @@ package struct CommandSummary {
         case .start(let command): describe(command.request)
         case .signal(let command): concerns(command.request.workflowExecution?.workflowID)
         case .update(let command): concerns(command.request.workflowExecution?.workflowID)
-        case .settleWaits: break
+        case .settleWaits, .closeGroup: break
         case .forgetUpdate(let command): concerns(command.workflowID)
         case .runOptions(let command): concerns(command.request.workflowExecution?.workflowID)
         case .resetStickyQueue(let command): concerns(command.execution?.workflowID)

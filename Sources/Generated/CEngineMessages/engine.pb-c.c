@@ -4954,7 +4954,52 @@ void   raftoral__engine__settle_waits__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__settle_waits__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[82] =
+void   raftoral__engine__close_group__init
+                     (Raftoral__Engine__CloseGroup         *message)
+{
+  static const Raftoral__Engine__CloseGroup init_value = RAFTORAL__ENGINE__CLOSE_GROUP__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__close_group__get_packed_size
+                     (const Raftoral__Engine__CloseGroup *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__close_group__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__close_group__pack
+                     (const Raftoral__Engine__CloseGroup *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__close_group__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__close_group__pack_to_buffer
+                     (const Raftoral__Engine__CloseGroup *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__close_group__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__CloseGroup *
+       raftoral__engine__close_group__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__CloseGroup *)
+     protobuf_c_message_unpack (&raftoral__engine__close_group__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__close_group__free_unpacked
+                     (Raftoral__Engine__CloseGroup *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__close_group__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[83] =
 {
   {
     "start",
@@ -5940,6 +5985,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "close_group",
+    402,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, close_group),
+    &raftoral__engine__close_group__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -5956,6 +6013,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   47,   /* field[47] = cancel_standalone_activity */
   57,   /* field[57] = cancel_standalone_operation */
   73,   /* field[73] = change_registry */
+  82,   /* field[82] = close_group */
   53,   /* field[53] = complete_operation */
   6,   /* field[6] = complete_workflow_task */
   37,   /* field[37] = configure_queue */
@@ -6046,7 +6104,7 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 330, 78 },
   { 360, 79 },
   { 400, 80 },
-  { 0, 82 }
+  { 0, 83 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -6056,7 +6114,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  82,
+  83,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
   19,  raftoral__engine__execution_command__number_ranges,
@@ -6710,7 +6768,7 @@ const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor =
   (ProtobufCMessageInit) raftoral__engine__announce_query__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[10] =
 {
   {
     "level",
@@ -6820,8 +6878,21 @@ static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "closed_group_ids",
+    312,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__Engine__MachineState, n_closed_group_ids),
+    offsetof(Raftoral__Engine__MachineState, closed_group_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__machine_state__field_indices_by_name[] = {
+  9,   /* field[9] = closed_group_ids */
   1,   /* field[1] = highest_namespace */
   6,   /* field[6] = lacks_default */
   0,   /* field[0] = level */
@@ -6838,7 +6909,7 @@ static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[4 
   { 4, 1 },
   { 210, 4 },
   { 310, 7 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
 {
@@ -6848,7 +6919,7 @@ const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
   "Raftoral__Engine__MachineState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MachineState),
-  9,
+  10,
   raftoral__engine__machine_state__field_descriptors,
   raftoral__engine__machine_state__field_indices_by_name,
   4,  raftoral__engine__machine_state__number_ranges,
@@ -17004,6 +17075,57 @@ const ProtobufCMessageDescriptor raftoral__engine__settle_waits__descriptor =
   raftoral__engine__settle_waits__field_indices_by_name,
   1,  raftoral__engine__settle_waits__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__settle_waits__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__close_group__field_descriptors[2] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__CloseGroup, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "highest_number",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__CloseGroup, highest_number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__close_group__field_indices_by_name[] = {
+  0,   /* field[0] = group_id */
+  1,   /* field[1] = highest_number */
+};
+static const ProtobufCIntRange raftoral__engine__close_group__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__close_group__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.CloseGroup",
+  "CloseGroup",
+  "Raftoral__Engine__CloseGroup",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__CloseGroup),
+  2,
+  raftoral__engine__close_group__field_descriptors,
+  raftoral__engine__close_group__field_indices_by_name,
+  1,  raftoral__engine__close_group__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__close_group__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCEnumValue raftoral__engine__split_phase__enum_values_by_number[3] =

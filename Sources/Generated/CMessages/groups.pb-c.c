@@ -322,6 +322,186 @@ void   raftoral__abort_split_response__free_unpacked
   assert(message->base.descriptor == &raftoral__abort_split_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__remove_group_request__init
+                     (Raftoral__RemoveGroupRequest         *message)
+{
+  static const Raftoral__RemoveGroupRequest init_value = RAFTORAL__REMOVE_GROUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__remove_group_request__get_packed_size
+                     (const Raftoral__RemoveGroupRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__remove_group_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__remove_group_request__pack
+                     (const Raftoral__RemoveGroupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__remove_group_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__remove_group_request__pack_to_buffer
+                     (const Raftoral__RemoveGroupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__remove_group_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RemoveGroupRequest *
+       raftoral__remove_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RemoveGroupRequest *)
+     protobuf_c_message_unpack (&raftoral__remove_group_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__remove_group_request__free_unpacked
+                     (Raftoral__RemoveGroupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__remove_group_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__remove_group_response__init
+                     (Raftoral__RemoveGroupResponse         *message)
+{
+  static const Raftoral__RemoveGroupResponse init_value = RAFTORAL__REMOVE_GROUP_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__remove_group_response__get_packed_size
+                     (const Raftoral__RemoveGroupResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__remove_group_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__remove_group_response__pack
+                     (const Raftoral__RemoveGroupResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__remove_group_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__remove_group_response__pack_to_buffer
+                     (const Raftoral__RemoveGroupResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__remove_group_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RemoveGroupResponse *
+       raftoral__remove_group_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RemoveGroupResponse *)
+     protobuf_c_message_unpack (&raftoral__remove_group_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__remove_group_response__free_unpacked
+                     (Raftoral__RemoveGroupResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__remove_group_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__close_group_request__init
+                     (Raftoral__CloseGroupRequest         *message)
+{
+  static const Raftoral__CloseGroupRequest init_value = RAFTORAL__CLOSE_GROUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__close_group_request__get_packed_size
+                     (const Raftoral__CloseGroupRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__close_group_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__close_group_request__pack
+                     (const Raftoral__CloseGroupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__close_group_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__close_group_request__pack_to_buffer
+                     (const Raftoral__CloseGroupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__close_group_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__CloseGroupRequest *
+       raftoral__close_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__CloseGroupRequest *)
+     protobuf_c_message_unpack (&raftoral__close_group_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__close_group_request__free_unpacked
+                     (Raftoral__CloseGroupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__close_group_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__close_group_response__init
+                     (Raftoral__CloseGroupResponse         *message)
+{
+  static const Raftoral__CloseGroupResponse init_value = RAFTORAL__CLOSE_GROUP_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__close_group_response__get_packed_size
+                     (const Raftoral__CloseGroupResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__close_group_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__close_group_response__pack
+                     (const Raftoral__CloseGroupResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__close_group_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__close_group_response__pack_to_buffer
+                     (const Raftoral__CloseGroupResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__close_group_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__CloseGroupResponse *
+       raftoral__close_group_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__CloseGroupResponse *)
+     protobuf_c_message_unpack (&raftoral__close_group_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__close_group_response__free_unpacked
+                     (Raftoral__CloseGroupResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__close_group_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__assign_node_request__init
                      (Raftoral__AssignNodeRequest         *message)
 {
@@ -1120,6 +1300,138 @@ const ProtobufCMessageDescriptor raftoral__abort_split_response__descriptor =
   (ProtobufCMessageInit) raftoral__abort_split_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__remove_group_request__field_descriptors[1] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RemoveGroupRequest, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__remove_group_request__field_indices_by_name[] = {
+  0,   /* field[0] = group_id */
+};
+static const ProtobufCIntRange raftoral__remove_group_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__remove_group_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RemoveGroupRequest",
+  "RemoveGroupRequest",
+  "Raftoral__RemoveGroupRequest",
+  "raftoral",
+  sizeof(Raftoral__RemoveGroupRequest),
+  1,
+  raftoral__remove_group_request__field_descriptors,
+  raftoral__remove_group_request__field_indices_by_name,
+  1,  raftoral__remove_group_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__remove_group_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__remove_group_response__field_descriptors NULL
+#define raftoral__remove_group_response__field_indices_by_name NULL
+#define raftoral__remove_group_response__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__remove_group_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RemoveGroupResponse",
+  "RemoveGroupResponse",
+  "Raftoral__RemoveGroupResponse",
+  "raftoral",
+  sizeof(Raftoral__RemoveGroupResponse),
+  0,
+  raftoral__remove_group_response__field_descriptors,
+  raftoral__remove_group_response__field_indices_by_name,
+  0,  raftoral__remove_group_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__remove_group_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__close_group_request__field_descriptors[1] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CloseGroupRequest, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__close_group_request__field_indices_by_name[] = {
+  0,   /* field[0] = group_id */
+};
+static const ProtobufCIntRange raftoral__close_group_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__close_group_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.CloseGroupRequest",
+  "CloseGroupRequest",
+  "Raftoral__CloseGroupRequest",
+  "raftoral",
+  sizeof(Raftoral__CloseGroupRequest),
+  1,
+  raftoral__close_group_request__field_descriptors,
+  raftoral__close_group_request__field_indices_by_name,
+  1,  raftoral__close_group_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__close_group_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__close_group_response__field_descriptors[1] =
+{
+  {
+    "milliseconds",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CloseGroupResponse, milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__close_group_response__field_indices_by_name[] = {
+  0,   /* field[0] = milliseconds */
+};
+static const ProtobufCIntRange raftoral__close_group_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__close_group_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.CloseGroupResponse",
+  "CloseGroupResponse",
+  "Raftoral__CloseGroupResponse",
+  "raftoral",
+  sizeof(Raftoral__CloseGroupResponse),
+  1,
+  raftoral__close_group_response__field_descriptors,
+  raftoral__close_group_response__field_indices_by_name,
+  1,  raftoral__close_group_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__close_group_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__assign_node_request__field_descriptors[2] =
 {
   {
@@ -1704,22 +2016,24 @@ const ProtobufCMessageDescriptor raftoral__describe_group_response__descriptor =
   (ProtobufCMessageInit) raftoral__describe_group_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__group_phase__enum_values_by_number[5] =
+static const ProtobufCEnumValue raftoral__group_phase__enum_values_by_number[6] =
 {
   { "GROUP_PHASE_UNSPECIFIED", "RAFTORAL__GROUP_PHASE__GROUP_PHASE_UNSPECIFIED", 0 },
   { "GROUP_PHASE_PLANNED", "RAFTORAL__GROUP_PHASE__GROUP_PHASE_PLANNED", 1 },
   { "GROUP_PHASE_SERVING", "RAFTORAL__GROUP_PHASE__GROUP_PHASE_SERVING", 2 },
   { "GROUP_PHASE_ABORTED", "RAFTORAL__GROUP_PHASE__GROUP_PHASE_ABORTED", 3 },
   { "GROUP_PHASE_AWAITED", "RAFTORAL__GROUP_PHASE__GROUP_PHASE_AWAITED", 4 },
+  { "GROUP_PHASE_REMOVED", "RAFTORAL__GROUP_PHASE__GROUP_PHASE_REMOVED", 5 },
 };
 static const ProtobufCIntRange raftoral__group_phase__value_ranges[] = {
-{0, 0},{0, 5}
+{0, 0},{0, 6}
 };
-static const ProtobufCEnumValueIndex raftoral__group_phase__enum_values_by_name[5] =
+static const ProtobufCEnumValueIndex raftoral__group_phase__enum_values_by_name[6] =
 {
   { "GROUP_PHASE_ABORTED", 3 },
   { "GROUP_PHASE_AWAITED", 4 },
   { "GROUP_PHASE_PLANNED", 1 },
+  { "GROUP_PHASE_REMOVED", 5 },
   { "GROUP_PHASE_SERVING", 2 },
   { "GROUP_PHASE_UNSPECIFIED", 0 },
 };
@@ -1730,29 +2044,33 @@ const ProtobufCEnumDescriptor raftoral__group_phase__descriptor =
   "GroupPhase",
   "Raftoral__GroupPhase",
   "raftoral",
-  5,
+  6,
   raftoral__group_phase__enum_values_by_number,
-  5,
+  6,
   raftoral__group_phase__enum_values_by_name,
   1,
   raftoral__group_phase__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__group_service__method_descriptors[6] =
+static const ProtobufCMethodDescriptor raftoral__group_service__method_descriptors[8] =
 {
   { "AddGroup", &raftoral__add_group_request__descriptor, &raftoral__add_group_response__descriptor },
   { "ListGroups", &raftoral__list_groups_request__descriptor, &raftoral__list_groups_response__descriptor },
   { "SplitGroup", &raftoral__split_group_request__descriptor, &raftoral__split_group_response__descriptor },
   { "AbortSplit", &raftoral__abort_split_request__descriptor, &raftoral__abort_split_response__descriptor },
+  { "RemoveGroup", &raftoral__remove_group_request__descriptor, &raftoral__remove_group_response__descriptor },
+  { "CloseGroup", &raftoral__close_group_request__descriptor, &raftoral__close_group_response__descriptor },
   { "AssignNode", &raftoral__assign_node_request__descriptor, &raftoral__assign_node_response__descriptor },
   { "DescribeGroup", &raftoral__describe_group_request__descriptor, &raftoral__describe_group_response__descriptor },
 };
 const unsigned raftoral__group_service__method_indices_by_name[] = {
   3,        /* AbortSplit */
   0,        /* AddGroup */
-  4,        /* AssignNode */
-  5,        /* DescribeGroup */
+  6,        /* AssignNode */
+  5,        /* CloseGroup */
+  7,        /* DescribeGroup */
   1,        /* ListGroups */
+  4,        /* RemoveGroup */
   2         /* SplitGroup */
 };
 const ProtobufCServiceDescriptor raftoral__group_service__descriptor =
@@ -1762,7 +2080,7 @@ const ProtobufCServiceDescriptor raftoral__group_service__descriptor =
   "GroupService",
   "Raftoral__GroupService",
   "raftoral",
-  6,
+  8,
   raftoral__group_service__method_descriptors,
   raftoral__group_service__method_indices_by_name
 };
@@ -1798,13 +2116,29 @@ void raftoral__group_service__abort_split(ProtobufCService *service,
   assert(service->descriptor == &raftoral__group_service__descriptor);
   service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__group_service__remove_group(ProtobufCService *service,
+                                           const Raftoral__RemoveGroupRequest *input,
+                                           Raftoral__RemoveGroupResponse_Closure closure,
+                                           void *closure_data)
+{
+  assert(service->descriptor == &raftoral__group_service__descriptor);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__group_service__close_group(ProtobufCService *service,
+                                          const Raftoral__CloseGroupRequest *input,
+                                          Raftoral__CloseGroupResponse_Closure closure,
+                                          void *closure_data)
+{
+  assert(service->descriptor == &raftoral__group_service__descriptor);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__group_service__assign_node(ProtobufCService *service,
                                           const Raftoral__AssignNodeRequest *input,
                                           Raftoral__AssignNodeResponse_Closure closure,
                                           void *closure_data)
 {
   assert(service->descriptor == &raftoral__group_service__descriptor);
-  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__group_service__describe_group(ProtobufCService *service,
                                              const Raftoral__DescribeGroupRequest *input,
@@ -1812,7 +2146,7 @@ void raftoral__group_service__describe_group(ProtobufCService *service,
                                              void *closure_data)
 {
   assert(service->descriptor == &raftoral__group_service__descriptor);
-  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__group_service__init (Raftoral__GroupService_Service *service,
                                     Raftoral__GroupService_ServiceDestroy destroy)

@@ -7358,7 +7358,7 @@ const ProtobufCMessageDescriptor raftoral__prompt_usage_response__descriptor =
   (ProtobufCMessageInit) raftoral__prompt_usage_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__sync_registry_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__sync_registry_request__field_descriptors[7] =
 {
   {
     "change",
@@ -7432,6 +7432,18 @@ static const ProtobufCFieldDescriptor raftoral__sync_registry_request__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "proves_empty",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncRegistryRequest, proves_empty),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__sync_registry_request__field_indices_by_name[] = {
   2,   /* field[2] = asked_numbers */
@@ -7440,11 +7452,12 @@ static const unsigned raftoral__sync_registry_request__field_indices_by_name[] =
   1,   /* field[1] = deleted_id */
   5,   /* field[5] = deletes_shard */
   4,   /* field[4] = endpoint_digest */
+  6,   /* field[6] = proves_empty */
 };
 static const ProtobufCIntRange raftoral__sync_registry_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__sync_registry_request__descriptor =
 {
@@ -7454,7 +7467,7 @@ const ProtobufCMessageDescriptor raftoral__sync_registry_request__descriptor =
   "Raftoral__SyncRegistryRequest",
   "raftoral",
   sizeof(Raftoral__SyncRegistryRequest),
-  6,
+  7,
   raftoral__sync_registry_request__field_descriptors,
   raftoral__sync_registry_request__field_indices_by_name,
   1,  raftoral__sync_registry_request__number_ranges,
@@ -7512,7 +7525,7 @@ const ProtobufCMessageDescriptor raftoral__sync_registry_response__endpoint_dige
   (ProtobufCMessageInit) raftoral__sync_registry_response__endpoint_digests_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__sync_registry_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__sync_registry_response__field_descriptors[6] =
 {
   {
     "records",
@@ -7574,8 +7587,21 @@ static const ProtobufCFieldDescriptor raftoral__sync_registry_response__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "empty_milliseconds",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncRegistryResponse, empty_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__sync_registry_response__field_indices_by_name[] = {
+  5,   /* field[5] = empty_milliseconds */
   3,   /* field[3] = endpoint_digest */
   4,   /* field[4] = endpoint_digests */
   1,   /* field[1] = highest_number */
@@ -7585,7 +7611,7 @@ static const unsigned raftoral__sync_registry_response__field_indices_by_name[] 
 static const ProtobufCIntRange raftoral__sync_registry_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__sync_registry_response__descriptor =
 {
@@ -7595,7 +7621,7 @@ const ProtobufCMessageDescriptor raftoral__sync_registry_response__descriptor =
   "Raftoral__SyncRegistryResponse",
   "raftoral",
   sizeof(Raftoral__SyncRegistryResponse),
-  5,
+  6,
   raftoral__sync_registry_response__field_descriptors,
   raftoral__sync_registry_response__field_indices_by_name,
   1,  raftoral__sync_registry_response__number_ranges,

@@ -682,7 +682,52 @@ void   raftoral__state__directory_state__free_unpacked
   assert(message->base.descriptor == &raftoral__state__directory_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__state__directory_command__field_descriptors[10] =
+void   raftoral__state__directory_remove_group__init
+                     (Raftoral__State__DirectoryRemoveGroup         *message)
+{
+  static const Raftoral__State__DirectoryRemoveGroup init_value = RAFTORAL__STATE__DIRECTORY_REMOVE_GROUP__INIT;
+  *message = init_value;
+}
+size_t raftoral__state__directory_remove_group__get_packed_size
+                     (const Raftoral__State__DirectoryRemoveGroup *message)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_remove_group__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__state__directory_remove_group__pack
+                     (const Raftoral__State__DirectoryRemoveGroup *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_remove_group__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__state__directory_remove_group__pack_to_buffer
+                     (const Raftoral__State__DirectoryRemoveGroup *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_remove_group__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__State__DirectoryRemoveGroup *
+       raftoral__state__directory_remove_group__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__State__DirectoryRemoveGroup *)
+     protobuf_c_message_unpack (&raftoral__state__directory_remove_group__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__state__directory_remove_group__free_unpacked
+                     (Raftoral__State__DirectoryRemoveGroup *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__state__directory_remove_group__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+static const ProtobufCFieldDescriptor raftoral__state__directory_command__field_descriptors[11] =
 {
   {
     "add",
@@ -804,6 +849,18 @@ static const ProtobufCFieldDescriptor raftoral__state__directory_command__field_
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "remove_group",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__State__DirectoryCommand, command_case),
+    offsetof(Raftoral__State__DirectoryCommand, remove_group),
+    &raftoral__state__directory_remove_group__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__state__directory_command__field_indices_by_name[] = {
   0,   /* field[0] = add */
@@ -814,13 +871,14 @@ static const unsigned raftoral__state__directory_command__field_indices_by_name[
   7,   /* field[7] = publish_namespaces */
   8,   /* field[8] = refound_group */
   1,   /* field[1] = remove */
+  10,   /* field[10] = remove_group */
   2,   /* field[2] = set_address */
   6,   /* field[6] = settle_split */
 };
 static const ProtobufCIntRange raftoral__state__directory_command__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__state__directory_command__descriptor =
 {
@@ -830,7 +888,7 @@ const ProtobufCMessageDescriptor raftoral__state__directory_command__descriptor 
   "Raftoral__State__DirectoryCommand",
   "raftoral.state",
   sizeof(Raftoral__State__DirectoryCommand),
-  10,
+  11,
   raftoral__state__directory_command__field_descriptors,
   raftoral__state__directory_command__field_indices_by_name,
   1,  raftoral__state__directory_command__number_ranges,
@@ -1568,7 +1626,7 @@ const ProtobufCMessageDescriptor raftoral__state__directory_assign_node__descrip
   (ProtobufCMessageInit) raftoral__state__directory_assign_node__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__state__group_record__field_descriptors[12] =
+static const ProtobufCFieldDescriptor raftoral__state__group_record__field_descriptors[13] =
 {
   {
     "group_id",
@@ -1714,6 +1772,18 @@ static const ProtobufCFieldDescriptor raftoral__state__group_record__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "removed_milliseconds",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__GroupRecord, removed_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__state__group_record__field_indices_by_name[] = {
   6,   /* field[6] = abort_reason */
@@ -1725,6 +1795,7 @@ static const unsigned raftoral__state__group_record__field_indices_by_name[] = {
   10,   /* field[10] = origin */
   1,   /* field[1] = phase */
   9,   /* field[9] = protocol_level */
+  12,   /* field[12] = removed_milliseconds */
   11,   /* field[11] = request_id */
   7,   /* field[7] = seed */
   2,   /* field[2] = source_group_id */
@@ -1732,7 +1803,7 @@ static const unsigned raftoral__state__group_record__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__state__group_record__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 12 }
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raftoral__state__group_record__descriptor =
 {
@@ -1742,7 +1813,7 @@ const ProtobufCMessageDescriptor raftoral__state__group_record__descriptor =
   "Raftoral__State__GroupRecord",
   "raftoral.state",
   sizeof(Raftoral__State__GroupRecord),
-  12,
+  13,
   raftoral__state__group_record__field_descriptors,
   raftoral__state__group_record__field_indices_by_name,
   1,  raftoral__state__group_record__number_ranges,
@@ -2121,5 +2192,56 @@ const ProtobufCMessageDescriptor raftoral__state__directory_state__descriptor =
   raftoral__state__directory_state__field_indices_by_name,
   1,  raftoral__state__directory_state__number_ranges,
   (ProtobufCMessageInit) raftoral__state__directory_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__state__directory_remove_group__field_descriptors[2] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryRemoveGroup, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "milliseconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryRemoveGroup, milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__state__directory_remove_group__field_indices_by_name[] = {
+  0,   /* field[0] = group_id */
+  1,   /* field[1] = milliseconds */
+};
+static const ProtobufCIntRange raftoral__state__directory_remove_group__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__state__directory_remove_group__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.state.DirectoryRemoveGroup",
+  "DirectoryRemoveGroup",
+  "Raftoral__State__DirectoryRemoveGroup",
+  "raftoral.state",
+  sizeof(Raftoral__State__DirectoryRemoveGroup),
+  2,
+  raftoral__state__directory_remove_group__field_descriptors,
+  raftoral__state__directory_remove_group__field_indices_by_name,
+  1,  raftoral__state__directory_remove_group__number_ranges,
+  (ProtobufCMessageInit) raftoral__state__directory_remove_group__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -366,6 +366,7 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     /// From protocol level 9 on.
     case forgetUpdate(ExecutionCommand.ForgetUpdate)
     case settleWaits(ExecutionCommand.SettleWaits)
+    case closeGroup(ExecutionCommand.CloseGroup)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -465,6 +466,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 211: self = .endSplit(try FieldReader.present(raw.pointee.end_split, "raftoral.engine.ExecutionCommand.end_split"))
         case 400: self = .forgetUpdate(try FieldReader.present(raw.pointee.forget_update, "raftoral.engine.ExecutionCommand.forget_update"))
         case 401: self = .settleWaits(try FieldReader.present(raw.pointee.settle_waits, "raftoral.engine.ExecutionCommand.settle_waits"))
+        case 402: self = .closeGroup(try FieldReader.present(raw.pointee.close_group, "raftoral.engine.ExecutionCommand.close_group"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -472,6 +474,7 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .closeGroup(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(402, since: mark) }
         case .settleWaits(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(401, since: mark) }
         case .forgetUpdate(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(400, since: mark) }
         case .allot(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(360, since: mark) }
@@ -974,8 +977,10 @@ public struct MachineState: ComparedByEncoding {
     /// From protocol level 9 on.
     /// the log's time at the last entry where it was ahead of that of the workflows.
     public var logMilliseconds: Int64
+    /// That get no further namespace.
+    public var closedGroupIDs: [GroupID]
 
-    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], watermarkMilliseconds: Int64 = 0, lacksDefault: Bool = false, logMilliseconds: Int64 = 0) {
+    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], watermarkMilliseconds: Int64 = 0, lacksDefault: Bool = false, logMilliseconds: Int64 = 0, closedGroupIDs: [GroupID] = []) {
         self.level = level
         self.highestNamespace = highestNamespace
         self.newestForgotten = newestForgotten
@@ -985,6 +990,7 @@ public struct MachineState: ComparedByEncoding {
         self.watermarkMilliseconds = watermarkMilliseconds
         self.lacksDefault = lacksDefault
         self.logMilliseconds = logMilliseconds
+        self.closedGroupIDs = closedGroupIDs
     }
 }
 
@@ -1011,11 +1017,13 @@ extension MachineState: ProtobufMessage {
             origins: try FieldReader.list(raw.pointee.n_origins, raw.pointee.origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.MachineState.origins") },
             watermarkMilliseconds: raw.pointee.watermark_milliseconds,
             lacksDefault: raw.pointee.lacks_default != 0,
-            logMilliseconds: raw.pointee.log_milliseconds)
+            logMilliseconds: raw.pointee.log_milliseconds,
+            closedGroupIDs: try FieldReader.list(raw.pointee.n_closed_group_ids, raw.pointee.closed_group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.MachineState.closed_group_ids") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.closedGroupIDs.isEmpty { let mark = writer.count; for element in self.closedGroupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(312, since: mark) }
         if self.logMilliseconds != 0 { writer.varint(311, UInt64(truncatingIfNeeded: self.logMilliseconds)) }
         if self.watermarkMilliseconds != 0 { writer.varint(310, UInt64(truncatingIfNeeded: self.watermarkMilliseconds)) }
         if self.lacksDefault { writer.varint(212, self.lacksDefault ? 1 : 0) }
@@ -6587,5 +6595,36 @@ extension ExecutionCommand.SettleWaits: ProtobufMapped {
         if self.lentIndex.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.lentIndex.rawValue)) }
         for element in self.partners.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
         if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// Group 1 gives a group no further namespace, unless it has registered any since it found that group empty.
+    public struct CloseGroup: Equatable, Sendable {
+        public var groupID: GroupID
+        /// Of its namespaces at that time.
+        public var highestNumber: UInt32
+
+        public init(groupID: GroupID = 0, highestNumber: UInt32 = 0) {
+            self.groupID = groupID
+            self.highestNumber = highestNumber
+        }
+    }
+}
+
+extension ExecutionCommand.CloseGroup: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__CloseGroup
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__close_group__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.engine.CloseGroup.group_id"),
+            highestNumber: raw.pointee.highest_number)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.highestNumber != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.highestNumber)) }
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
     }
 }

@@ -81,6 +81,8 @@ extension Method {
         Method("/raftoral.GroupService/ListGroups", role: .peerOrReader, audit: .none, target: "groupId=1"),
         Method("/raftoral.GroupService/SplitGroup", role: .admin, audit: .admin, level: 8, target: "groupId=1"),
         Method("/raftoral.GroupService/AbortSplit", role: .admin, audit: .admin, level: 8, target: "groupId=1"),
+        Method("/raftoral.GroupService/RemoveGroup", role: .admin, audit: .admin, level: 9, target: "groupId=1"),
+        Method("/raftoral.GroupService/CloseGroup", role: .peer, audit: .none, level: 9, node: .leader, target: "groupId=1"),
         Method("/raftoral.GroupService/AssignNode", role: .admin, audit: .admin, level: 8, target: "nodeId=1 groupId=2"),
         Method("/raftoral.GroupService/DescribeGroup", role: .peer, audit: .none, level: 8, node: .leader),
         Method("/raftoral.SignInService/GetSignIn", role: .anyone, audit: .none),

@@ -17,6 +17,8 @@ public enum GroupPhase: ProtobufEnum {
     case aborted
     /// A restored or recovered cluster waits for its first node.
     case awaited
+    /// It has served, and its id is not given again.
+    case removed
     /// Of a later version of the contract.
     case unrecognized(Int32)
 
@@ -27,6 +29,7 @@ public enum GroupPhase: ProtobufEnum {
         case 2: self = .serving
         case 3: self = .aborted
         case 4: self = .awaited
+        case 5: self = .removed
         default: self = .unrecognized(rawValue)
         }
     }
@@ -38,6 +41,7 @@ public enum GroupPhase: ProtobufEnum {
         case .serving: 2
         case .aborted: 3
         case .awaited: 4
+        case .removed: 5
         case .unrecognized(let number): number
         }
     }
@@ -339,6 +343,134 @@ extension AbortSplitResponse: ProtobufMessage {
     }
 }
 
+/// Names a group without namespaces.
+public struct RemoveGroupRequest: WireMessage {
+    public var groupID: GroupID
+
+    public init(groupID: GroupID = 0) {
+        self.groupID = groupID
+    }
+}
+
+extension RemoveGroupRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__RemoveGroupRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__remove_group_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RemoveGroupRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__remove_group_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.RemoveGroupRequest.group_id"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+    }
+}
+
+/// The group is removed, and its nodes delete their replicas.
+public struct RemoveGroupResponse: WireMessage {
+    public init() {
+    }
+}
+
+extension RemoveGroupResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__RemoveGroupResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__remove_group_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RemoveGroupResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__remove_group_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+    }
+}
+
+/// Names the group that is to be removed.
+public struct CloseGroupRequest: WireMessage {
+    public var groupID: GroupID
+
+    public init(groupID: GroupID = 0) {
+        self.groupID = groupID
+    }
+}
+
+extension CloseGroupRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__CloseGroupRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__close_group_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.CloseGroupRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__close_group_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.CloseGroupRequest.group_id"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+    }
+}
+
+/// The group stays empty.
+public struct CloseGroupResponse: WireMessage {
+    /// Since this time of its log. Its archive, if there is one, has all earlier entries.
+    public var milliseconds: Int64
+
+    public init(milliseconds: Int64 = 0) {
+        self.milliseconds = milliseconds
+    }
+}
+
+extension CloseGroupResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__CloseGroupResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__close_group_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.CloseGroupResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__close_group_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            milliseconds: raw.pointee.milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.milliseconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.milliseconds)) }
+    }
+}
+
 /// Names a spare node and its future group.
 public struct AssignNodeRequest: WireMessage {
     public var nodeID: NodeID
@@ -406,7 +538,7 @@ extension AssignNodeResponse: ProtobufMessage {
 
 /// Asks for the groups.
 public struct ListGroupsRequest: WireMessage {
-    /// Only this one, also if it was aborted; 0: all but those whose abort is settled.
+    /// Only this one, also if it was aborted; 0: all but the removed ones, and those whose abort is settled.
     public var groupID: GroupID
 
     public init(groupID: GroupID = 0) {
@@ -714,6 +846,8 @@ public enum GroupServicePath {
     public static let listGroups = "/raftoral.GroupService/ListGroups"
     public static let splitGroup = "/raftoral.GroupService/SplitGroup"
     public static let abortSplit = "/raftoral.GroupService/AbortSplit"
+    public static let removeGroup = "/raftoral.GroupService/RemoveGroup"
+    public static let closeGroup = "/raftoral.GroupService/CloseGroup"
     public static let assignNode = "/raftoral.GroupService/AssignNode"
     public static let describeGroup = "/raftoral.GroupService/DescribeGroup"
 }
@@ -736,6 +870,16 @@ extension SplitGroupRequest: MethodRequest {
 extension AbortSplitRequest: MethodRequest {
     package typealias Answer = AbortSplitResponse
     package static var methodPath: String { GroupServicePath.abortSplit }
+}
+
+extension RemoveGroupRequest: MethodRequest {
+    package typealias Answer = RemoveGroupResponse
+    package static var methodPath: String { GroupServicePath.removeGroup }
+}
+
+extension CloseGroupRequest: MethodRequest {
+    package typealias Answer = CloseGroupResponse
+    package static var methodPath: String { GroupServicePath.closeGroup }
 }
 
 extension AssignNodeRequest: MethodRequest {

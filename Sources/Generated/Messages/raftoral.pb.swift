@@ -737,14 +737,17 @@ public struct SyncRegistryRequest: WireMessage {
     public var endpointDigest: UInt64
     /// Without it, `deleted_id` only has a shard of a spread namespace deliver its last callbacks.
     public var deletesShard: Bool
+    /// The call fails unless the group has no namespace, and its archive shows that.
+    public var provesEmpty: Bool
 
-    public init(change: [UInt8] = [], deletedID: String = "", askedNumbers: [UInt32] = [], comparesEndpoints: Bool = false, endpointDigest: UInt64 = 0, deletesShard: Bool = false) {
+    public init(change: [UInt8] = [], deletedID: String = "", askedNumbers: [UInt32] = [], comparesEndpoints: Bool = false, endpointDigest: UInt64 = 0, deletesShard: Bool = false, provesEmpty: Bool = false) {
         self.change = change
         self.deletedID = deletedID
         self.askedNumbers = askedNumbers
         self.comparesEndpoints = comparesEndpoints
         self.endpointDigest = endpointDigest
         self.deletesShard = deletesShard
+        self.provesEmpty = provesEmpty
     }
 }
 
@@ -768,11 +771,13 @@ extension SyncRegistryRequest: ProtobufMessage {
             askedNumbers: FieldReader.numbers(raw.pointee.n_asked_numbers, raw.pointee.asked_numbers),
             comparesEndpoints: raw.pointee.compares_endpoints != 0,
             endpointDigest: raw.pointee.endpoint_digest,
-            deletesShard: raw.pointee.deletes_shard != 0)
+            deletesShard: raw.pointee.deletes_shard != 0,
+            provesEmpty: raw.pointee.proves_empty != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.provesEmpty { writer.varint(7, self.provesEmpty ? 1 : 0) }
         if self.deletesShard { writer.varint(6, self.deletesShard ? 1 : 0) }
         if self.endpointDigest != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.endpointDigest)) }
         if self.comparesEndpoints { writer.varint(4, self.comparesEndpoints ? 1 : 0) }
@@ -793,13 +798,16 @@ public struct SyncRegistryResponse: WireMessage {
     public var endpointDigest: UInt64
     /// By id, if the request compares endpoints and the digests differ.
     public var endpointDigests: [String: Int64]
+    /// For `proves_empty`: the time of that state.
+    public var emptyMilliseconds: Int64
 
-    public init(records: [[UInt8]] = [], highestNumber: UInt32 = 0, planGroupID: GroupID = 0, endpointDigest: UInt64 = 0, endpointDigests: [String: Int64] = [:]) {
+    public init(records: [[UInt8]] = [], highestNumber: UInt32 = 0, planGroupID: GroupID = 0, endpointDigest: UInt64 = 0, endpointDigests: [String: Int64] = [:], emptyMilliseconds: Int64 = 0) {
         self.records = records
         self.highestNumber = highestNumber
         self.planGroupID = planGroupID
         self.endpointDigest = endpointDigest
         self.endpointDigests = endpointDigests
+        self.emptyMilliseconds = emptyMilliseconds
     }
 }
 
@@ -822,11 +830,13 @@ extension SyncRegistryResponse: ProtobufMessage {
             highestNumber: raw.pointee.highest_number,
             planGroupID: try FieldReader.identifier(raw.pointee.plan_group_id, "raftoral.SyncRegistryResponse.plan_group_id"),
             endpointDigest: raw.pointee.endpoint_digest,
-            endpointDigests: try FieldReader.map(raw.pointee.n_endpoint_digests, raw.pointee.endpoint_digests) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.SyncRegistryResponse.endpoint_digests"), entry.pointee.value) })
+            endpointDigests: try FieldReader.map(raw.pointee.n_endpoint_digests, raw.pointee.endpoint_digests) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.SyncRegistryResponse.endpoint_digests"), entry.pointee.value) },
+            emptyMilliseconds: raw.pointee.empty_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.emptyMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.emptyMilliseconds)) }
         if !self.endpointDigests.isEmpty { for (key, element) in FieldWriter.descending(self.endpointDigests) { let entry = writer.count; if element != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(5, since: entry) } }
         if self.endpointDigest != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.endpointDigest)) }
         if self.planGroupID.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.planGroupID.rawValue)) }

@@ -20,6 +20,8 @@ public enum MembershipCommand: WireMessage {
     case publishNamespaces(MembershipCommand.PublishNamespaces)
     case refoundGroup(MembershipCommand.RefoundGroup)
     case assignNode(MembershipCommand.AssignNode)
+    /// From protocol level 9 on.
+    case removeGroup(MembershipCommand.RemoveGroup)
 }
 
 extension MembershipCommand: ProtobufMessage {
@@ -47,6 +49,7 @@ extension MembershipCommand: ProtobufMessage {
         case 8: self = .publishNamespaces(try FieldReader.present(raw.pointee.publish_namespaces, "raftoral.state.DirectoryCommand.publish_namespaces"))
         case 9: self = .refoundGroup(try FieldReader.present(raw.pointee.refound_group, "raftoral.state.DirectoryCommand.refound_group"))
         case 10: self = .assignNode(try FieldReader.present(raw.pointee.assign_node, "raftoral.state.DirectoryCommand.assign_node"))
+        case 11: self = .removeGroup(try FieldReader.present(raw.pointee.remove_group, "raftoral.state.DirectoryCommand.remove_group"))
         default: throw FieldReader.noKnownAlternative("raftoral.state.DirectoryCommand")
         }
     }
@@ -54,6 +57,7 @@ extension MembershipCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .removeGroup(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) }
         case .assignNode(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) }
         case .refoundGroup(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) }
         case .publishNamespaces(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) }
@@ -464,8 +468,10 @@ public struct GroupRecord: WireMessage {
     /// While it is awaited: names the data that its first node must bring.
     public var origin: String
     public var requestID: String
+    /// Of a removed group: a state from this time on is without it.
+    public var removedMilliseconds: Int64
 
-    public init(groupID: GroupID = 0, phase: GroupPhase = .unspecified, sourceGroupID: GroupID = 0, founders: [NodeID] = [], namespaces: [NamespacePlace] = [], isSettled: Bool = false, abortReason: String = "", seed: UInt64 = 0, firstMilliseconds: Int64 = 0, protocolLevel: UInt32 = 0, origin: String = "", requestID: String = "") {
+    public init(groupID: GroupID = 0, phase: GroupPhase = .unspecified, sourceGroupID: GroupID = 0, founders: [NodeID] = [], namespaces: [NamespacePlace] = [], isSettled: Bool = false, abortReason: String = "", seed: UInt64 = 0, firstMilliseconds: Int64 = 0, protocolLevel: UInt32 = 0, origin: String = "", requestID: String = "", removedMilliseconds: Int64 = 0) {
         self.groupID = groupID
         self.phase = phase
         self.sourceGroupID = sourceGroupID
@@ -478,6 +484,7 @@ public struct GroupRecord: WireMessage {
         self.protocolLevel = protocolLevel
         self.origin = origin
         self.requestID = requestID
+        self.removedMilliseconds = removedMilliseconds
     }
 }
 
@@ -507,11 +514,13 @@ extension GroupRecord: ProtobufMessage {
             firstMilliseconds: raw.pointee.first_milliseconds,
             protocolLevel: raw.pointee.protocol_level,
             origin: try FieldReader.text(raw.pointee.origin, "raftoral.state.GroupRecord.origin"),
-            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.state.GroupRecord.request_id"))
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.state.GroupRecord.request_id"),
+            removedMilliseconds: raw.pointee.removed_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.removedMilliseconds != 0 { writer.varint(13, UInt64(truncatingIfNeeded: self.removedMilliseconds)) }
         if !self.requestID.isEmpty { writer.text(12, self.requestID) }
         if !self.origin.isEmpty { writer.text(11, self.origin) }
         if self.protocolLevel != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.protocolLevel)) }
@@ -715,5 +724,35 @@ extension MembershipState: ProtobufMessage {
         for element in self.members.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
         if self.highestNodeID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.highestNodeID.rawValue)) }
         if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
+    }
+}
+
+extension MembershipCommand {
+    /// Follows CloseGroup.
+    public struct RemoveGroup: Equatable, Sendable {
+        public var groupID: GroupID
+        public var milliseconds: Int64
+
+        public init(groupID: GroupID = 0, milliseconds: Int64 = 0) {
+            self.groupID = groupID
+            self.milliseconds = milliseconds
+        }
+    }
+}
+
+extension MembershipCommand.RemoveGroup: ProtobufMapped {
+    public typealias Raw = Raftoral__State__DirectoryRemoveGroup
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__state__directory_remove_group__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.state.DirectoryRemoveGroup.group_id"),
+            milliseconds: raw.pointee.milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.milliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.milliseconds)) }
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
     }
 }

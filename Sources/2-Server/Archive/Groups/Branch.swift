@@ -14,8 +14,10 @@ package struct Branch: Equatable, Sendable {
 }
 
 extension GroupRecord {
-    /// The group whose chain announces this one.
-    var parent: GroupID { isSplit ? sourceGroupID : .firstWorkflows }
+    /// The group whose chain announces this one. Group 1 takes that over from a source that is removed.
+    func parent(in members: MembershipState) -> GroupID {
+        isSplit && members.record(of: sourceGroupID)?.phase != .removed ? sourceGroupID : .firstWorkflows
+    }
 }
 
 extension ObjectHeader {
@@ -26,10 +28,12 @@ extension ObjectHeader {
         let known = branches
         branches = members.groups.compactMap { record in
             let id = record.groupID
-            guard id > group, record.parent == group, record.phase != .aborted else { return nil }
+            guard id > group, record.parent(in: members) == group || known.contains(where: { $0.group == id }),
+                record.phase != .aborted
+            else { return nil }
             if split?.plan == id, split?.phase == .aborted { return nil }
             if let branch = known.first(where: { $0.group == id }) { return branch }
-            guard record.exists || split?.plan ?? 0 >= id else { return nil }
+            guard record.exists || record.phase == .planned && split?.plan ?? 0 >= id else { return nil }
             return Branch(group: id, sinceMilliseconds: max(milliseconds, record.firstMilliseconds))
         }
     }
@@ -43,7 +47,7 @@ extension MembershipState {
             let place = groups.firstIndex { $0.groupID >= record.groupID } ?? groups.count
             if place == groups.count || groups[place].groupID != record.groupID {
                 groups.insert(record, at: place)
-            } else if groups[place].phase == .planned {
+            } else if groups[place].phase == .planned || record.phase == .removed {
                 groups[place] = record
             }
         }

@@ -17,6 +17,8 @@ import RaftoralMessages
 /// 5. A promotion seals group 1, then its branches, and so on. A chain that has not begun gets a seal named 1. These
 ///    seals have only the id of the new cluster. Then it creates `CLUSTER/cut`, with the new members and the entry
 ///    after which each group continues.
+/// 6. A group is removed only when its chain shows it empty. The members in the last link of group 1 have that time. Later
+///    states are without the group, and nobody seals its chain.
 ///
 /// Why the rules are so:
 ///
@@ -45,6 +47,8 @@ package final class GroupChains {
         package var end: ObjectHeader?
         /// A state before this time is without the group.
         var sinceMilliseconds: Int64 = 0
+        /// So is a state from this time on, if the group is removed.
+        var untilMilliseconds = Int64.max
         /// Oldest first.
         var gaps: [ObjectHeader] = []
 
@@ -54,7 +58,13 @@ package final class GroupChains {
         var lackedTimes: [Range<Int64>] {
             let spans =
                 gaps.map { ($0.firstMilliseconds, $0.lastMilliseconds) } + [(end?.lastMilliseconds ?? 0, Int64.max)]
-            return spans.compactMap { max($0, sinceMilliseconds) < $1 ? max($0, sinceMilliseconds)..<$1 : nil }
+            return spans.compactMap(lifetime)
+        }
+
+        /// The part of a span in which the group exists.
+        func lifetime(from start: Int64, to end: Int64) -> Range<Int64>? {
+            let (start, end) = (max(start, sinceMilliseconds), min(end, untilMilliseconds))
+            return start < end ? start..<end : nil
         }
     }
 
@@ -64,6 +74,8 @@ package final class GroupChains {
     package let first: ArchiveChain
     /// In the order of the groups, as of the last `refresh`.
     package private(set) var parts: [Part] = []
+    /// Without the removed groups.
+    package var liveParts: [Part] { parts.filter { $0.untilMilliseconds == .max } }
 
     /// - Parameter chain: of any group.
     package init(_ chain: ArchiveChain) { first = chain.chain(ofGroup: .firstWorkflows) }
@@ -71,8 +83,10 @@ package final class GroupChains {
     /// Finds the end of each chain. It reads only headers, and needs no key.
     package func refresh() async throws(ArchiveError) {
         var (found, open) = ([Part](), [Branch(group: .firstWorkflows, sinceMilliseconds: 0)])
-        while let branch = open.popLast() {
-            guard found.count < Self.archivedGroupCountMax, !found.contains(where: { $0.group == branch.group }) else {
+        // Two chains announce a group whose source is removed, and the earlier time holds.
+        while let branch = open.min(by: { ($0.group, $0.sinceMilliseconds) < ($1.group, $1.sinceMilliseconds) }) {
+            open.removeAll { $0.group == branch.group }
+            guard found.count < Self.archivedGroupCountMax, found.last?.group ?? 0 < branch.group else {
                 throw .foreign(
                     object: first.codec.describe(first.clusterID), reason: "its chains name impossible groups")
             }
@@ -83,17 +97,20 @@ package final class GroupChains {
             }
             let split = part.gaps.first.flatMap { $0.source == nil ? nil : $0.lastMilliseconds }
             part.sinceMilliseconds = split ?? branch.sinceMilliseconds
+            if let record = found.first?.end?.members.record(of: branch.group), record.phase == .removed {
+                part.untilMilliseconds = record.removedMilliseconds
+            }
             found.append(part)
             open += part.end?.branches ?? []
         }
-        parts = found.sorted { $0.group < $1.group }
+        parts = found
     }
 
     /// What the checks of single chains cannot find: a chain that is lacking as a whole, and a cut that cannot be read.
     package func problems() async throws(ArchiveError) -> [String] {
         try await refresh()
         if parts.count > 1 { _ = try await first.storedCut() }
-        return parts.filter { $0.end == nil }.map {
+        return liveParts.filter { $0.end == nil }.map {
             "\($0.chain.describe(log: 1)) is missing, so no time since the beginning of group \($0.group) can be restored. "
                 + "Check that its nodes run with this --archive"
         }
@@ -121,7 +138,7 @@ package final class GroupChains {
     /// The spans of time that all groups can restore, oldest first.
     /// - Parameter oldest: the first time that each chain still has after its pruning.
     package func commonSpans(from oldest: [GroupID: Int64]) -> [ClosedRange<Int64>] {
-        let pruned = parts.map { $0.sinceMilliseconds..<max($0.sinceMilliseconds, oldest[$0.group] ?? .max) }
+        let pruned = parts.compactMap { $0.lifetime(from: 0, to: oldest[$0.group] ?? .max) }
         var (spans, time) = ([ClosedRange<Int64>](), Int64(0))
         for lacked in (pruned + parts.flatMap(\.lackedTimes)).sorted(by: { $0.lowerBound < $1.lowerBound })
         where !lacked.isEmpty {
@@ -131,7 +148,9 @@ package final class GroupChains {
         return spans
     }
 
-    func parts(at milliseconds: Int64) -> [Part] { parts.filter { $0.sinceMilliseconds <= milliseconds } }
+    func parts(at milliseconds: Int64) -> [Part] {
+        parts.filter { $0.sinceMilliseconds <= milliseconds && milliseconds < $0.untilMilliseconds }
+    }
 
     private func part(lacking milliseconds: Int64) -> Part? {
         parts.first { $0.lackedTimes.contains { $0.contains(milliseconds) } }
@@ -147,7 +166,9 @@ package final class GroupChains {
         for part in parts.reversed() where part.group > group {
             guard let source = part.gaps.first?.source else { continue }
             let time = needed[part.group] ?? common
-            guard try await ArchiveImages(part.chain).newest(where: { $0.milliseconds <= time }) == nil else {
+            guard time < part.untilMilliseconds,
+                try await ArchiveImages(part.chain).newest(where: { $0.milliseconds <= time }) == nil
+            else {
                 continue
             }
             needed[source] = min(needed[source] ?? common, part.sinceMilliseconds - 1)
@@ -163,11 +184,11 @@ package final class GroupChains {
             return try await cut(at: time)
         }
         var positions: [Cut.Position] = []
-        for part in parts {
+        for part in liveParts {
             guard let end = part.end, end.last > 0 else { throw lack(of: part) }
             positions.append(Cut.Position(group: part.group, point: end.end, digest: end.digestAfter))
         }
-        return try await cut(of: positions)
+        return try await cut(of: positions) { _ in true }
     }
 
     package func cut(at milliseconds: Int64) async throws(ArchiveError) -> Cut {
@@ -182,16 +203,17 @@ package final class GroupChains {
         for part in parts(at: max(0, milliseconds)) {
             positions.append(try await part.chain.position(at: milliseconds))
         }
-        return try await cut(of: positions)
+        return try await cut(of: positions) { $0.removedMilliseconds <= milliseconds }
     }
 
     /// The state from which a successor has continued, with the members of this cluster; nil if there is none.
     package func promotedCut() async throws(ArchiveError) -> Cut? {
         guard let stored = try await first.storedCut() else { return nil }
-        return try await cut(of: stored.positions)
+        return try await cut(of: stored.positions) { stored.header.members.record(of: $0.groupID)?.phase == .removed }
     }
 
-    private func cut(of positions: [Cut.Position]) async throws(ArchiveError) -> Cut {
+    /// - Parameter isPast: whether the removal of a group precedes the cut. If not, the cut may even precede its split.
+    private func cut(of positions: [Cut.Position], isPast: (GroupRecord) -> Bool) async throws(ArchiveError) -> Cut {
         var header = ObjectHeader(.cut)
         for part in parts {
             guard let seen = part.end else { continue }
@@ -201,6 +223,10 @@ package final class GroupChains {
             header.members.learn(from: end.members)
             header.protocolLevel = max(header.protocolLevel, end.protocolLevel)
             header.boundMilliseconds = [header.boundMilliseconds, end.boundMilliseconds].compactMap { $0 }.max()
+        }
+        for var record in header.members.groups where record.phase == .removed && !isPast(record) {
+            record.phase = .serving
+            header.members.setRecord(record)
         }
         header.members = header.members.continuing(with: positions.map(\.group))
         header.members.clusterID = first.clusterID

@@ -46,7 +46,7 @@ package struct Promotion {
         if case .stopEntries = proof, newest.kind != .seal, !newest.branches.isEmpty {
             // A chain cannot begin after the seal of its parent, so its stop entry would never be archived.
             try await chains.refresh()
-            for part in chains.parts { try check(proof, of: part.group, endingIn: part.end) }
+            for part in chains.liveParts { try check(proof, of: part.group, endingIn: part.end) }
         }
         let first = try await seal(chain, after: newest) { last throws(ArchiveError) in
             try draft(after: last, proof)
@@ -54,7 +54,7 @@ package struct Promotion {
         if let outcome = try await Self.outcome(of: chain, endingIn: first) { return outcome }
         // A chain may announce further groups until it is sealed.
         repeat {
-            for part in chains.parts where part.end?.kind != .seal {
+            for part in chains.liveParts where part.end?.kind != .seal {
                 let end = part.end == nil ? ObjectHeader(.entries) : try await part.chain.authenticEnd()
                 _ = try await seal(part.chain, after: end) { last throws(ArchiveError) in
                     try check(proof, of: part.group, endingIn: last)
@@ -64,7 +64,7 @@ package struct Promotion {
                 }
             }
             try await chains.refresh()
-        } while chains.parts.contains { $0.end?.kind != .seal }
+        } while chains.liveParts.contains { $0.end?.kind != .seal }
         var cut = try await draftCut(of: chains, proof)
         cut.header.members.clusterID = first.members.clusterID
         return try await chain.propose(cut).header
@@ -81,7 +81,7 @@ package struct Promotion {
         if end.branches.isEmpty { return (end.fenceMilliseconds, [.firstWorkflows: end.last]) }
         let chains = GroupChains(chain)
         try await chains.refresh()
-        for part in chains.parts where part.end?.kind != .seal {
+        for part in chains.liveParts where part.end?.kind != .seal {
             try check(proof ?? .oldClusterIsDown, of: part.group, endingIn: part.end)
         }
         let cut = try await draftCut(of: chains, proof ?? .stopEntries([:]))

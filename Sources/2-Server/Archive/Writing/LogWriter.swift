@@ -194,11 +194,14 @@ final class LogWriter {
     /// A chain that has begun shows that its split is committed.
     private func opening() async throws(ArchiveError) -> LogObject? {
         let split = source.machine.split.flatMap { $0.plan == group.id ? $0 : nil }
-        guard split?.phase ?? .committed == .committed, let parent = group.membership.record(of: group.id)?.parent
+        guard split?.phase ?? .committed == .committed, let record = group.membership.record(of: group.id)
         else { return nil }
+        let parent = record.parent(in: group.membership)
         awaitedParent = parent
         // The log of a restored or recovered group begins later, and its source may have another entry at that index.
-        let splitIndex = split.flatMap { source.firstIndex <= $0.index + 1 ? $0.index : nil }
+        let splitIndex = split.flatMap {
+            parent == record.sourceGroupID && source.firstIndex <= $0.index + 1 ? $0.index : nil
+        }
         switch try await ChainOpening.of(group.id, parent: chain.chain(ofGroup: parent), splitIndex: splitIndex) {
         case .awaitsParent:
             reached("a new group's archive waits for that of its parent")

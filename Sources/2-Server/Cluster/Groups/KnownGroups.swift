@@ -82,7 +82,9 @@ final class KnownGroups: GroupDirectory {
     }
 
     var lastSplit: (group: GroupID, isFrozen: Bool)? {
-        guard let split = local.raft.machine.split, split.phase != .aborted else { return nil }
+        guard let split = local.raft.machine.split, split.phase != .aborted,
+            peers.membership.state.record(of: split.plan)?.phase != .removed
+        else { return nil }
         return (split.plan, split.phase == .frozen)
     }
 

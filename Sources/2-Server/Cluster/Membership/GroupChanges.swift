@@ -23,6 +23,7 @@ struct GroupChanges {
         router.serve(split)
         router.serve(abort)
         router.serve(assign)
+        router.serve { [unowned router] in remove($0, $1, router) }
     }
 
     private func add(_ call: any ServiceCall, _ request: AddGroupRequest) {
@@ -67,6 +68,23 @@ struct GroupChanges {
             }
             let command = MembershipCommand.AssignNode(nodeID: request.nodeID, groupID: request.groupID)
             cluster.change(.assignNode(command), call) { $0 == .done ? AssignNodeResponse().encoded() : nil }
+        }
+    }
+
+    private func remove(_ call: any ServiceCall, _ request: RemoveGroupRequest, _ router: Router) {
+        let id = request.groupID
+        attempt(call, until: patience) { _, refuse in
+            if state.record(of: id)?.phase == .removed { return call.respond(RemoveGroupResponse()) }
+            if let obstacle = state.obstacle(toRetiring: id) { return refuse(obstacle) }
+            router.call(CloseGroupRequest(groupID: id), in: .firstWorkflows, timeout: nil) { result in
+                switch result {
+                case .success(let closed):
+                    cluster.change(.removeGroup(.init(groupID: id, milliseconds: closed.milliseconds)), call) {
+                        $0 == .done ? [] : nil
+                    }
+                case .failure(let status): call.fail(status)
+                }
+            }
         }
     }
 

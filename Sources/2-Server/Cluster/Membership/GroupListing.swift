@@ -105,7 +105,7 @@ final class GroupListing {
     private func list(_ call: any ServiceCall, _ request: ListGroupsRequest) {
         let id = request.groupID
         if id == 0 {
-            let shown = state.groups.filter { $0.phase != .aborted || !$0.isSettled }.map(\.groupID)
+            let shown = state.groups.filter { $0.exists || !$0.isSettled }.map(\.groupID)
             return answer(call, with: Set(shown + [.firstWorkflows]).ordered())
         }
         if id == .firstWorkflows || state.record(of: id) != nil { return answer(call, with: [id]) }

@@ -84,6 +84,7 @@ final class MembershipMachine: StateMachine {
         case .settleSplit(let settled): return state.settle(settled.groupID)
         case .publishNamespaces(let list): return state.publish(list)
         case .refoundGroup(let refounding): return refound(by: refounding.member, from: refounding.origin)
+        case .removeGroup(let removal): return state.retire(removal)
         case .assignNode(let assignment): return state.assign(assignment.nodeID, to: assignment.groupID)
         }
     }

@@ -138,6 +138,31 @@ extension MembershipState {
         return .done
     }
 
+    // MARK: - Removals
+
+    func obstacle(toRetiring group: GroupID) -> String? {
+        guard group != .firstWorkflows else {
+            return "group 1 cannot be removed, because it registers the namespaces of all groups"
+        }
+        return obstacle(toSplitting: group)
+            ?? (record(of: group)?.isSettled == true
+                ? nil : "the split that has made group \(group) has not ended: wait for it")
+    }
+
+    /// The record stays, because a group that is recovered from old data has to learn the outcomes of its splits.
+    mutating func retire(_ removal: MembershipCommand.RemoveGroup) -> MembershipResult {
+        let id = removal.groupID
+        if record(of: id)?.phase == .removed { return .done }
+        if let obstacle = obstacle(toRetiring: id) { return .refused(obstacle) }
+        for index in groups.indices where groups[index].groupID == id {
+            (groups[index].phase, groups[index].removedMilliseconds) = (.removed, removal.milliseconds)
+        }
+        place(members(of: id).map(\.nodeID), in: .spare)
+        for index in vacancies.indices where vacancies[index].group == id { vacancies[index].group = .spare }
+        claims.removeAll { $0.groupID == id }
+        return .done
+    }
+
     // MARK: - The map
 
     mutating func publish(_ list: MembershipCommand.PublishNamespaces) -> MembershipResult {
@@ -179,13 +204,14 @@ extension MembershipState {
         }
     }
 
-    /// A group cannot be removed, so it keeps a node that can vote.
+    /// A group keeps a node that can vote.
     func obstacle(toRemoving member: MembershipRecord) -> String? {
         guard !member.isSpare, !isUndivided,
             !members(of: member.group).contains(where: { $0.nodeID != member.nodeID && !$0.isNonVoter })
         else { return nil }
         return "group \(member.group) would have no voter without node \(member.nodeID): "
             + "start another node with --group \(member.group) first"
+            + (member.group == .firstWorkflows ? "" : ", or run 'raftoral group remove \(member.group)'")
     }
 
     mutating func keepVacancy(of member: MembershipRecord) {

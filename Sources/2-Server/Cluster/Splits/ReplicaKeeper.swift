@@ -52,12 +52,12 @@ final class ReplicaKeeper {
         // A voter that is removed from the cluster works until its group can continue without it.
         let plan = isMember || group.isVoter ? nil : splits.last(where: { $0.founders.contains(node.id) })
         (group.ownPlan, group.isAbandoned) = (plan?.groupID, plan?.phase == .aborted)
-        local.newestCommittedPlan = splits.last(where: \.exists)?.groupID
+        local.newestCommittedPlan = splits.last(where: \.hasServed)?.groupID
         // The first node of a recovered group leads at once, before it knows of the splits that its state may have missed.
         let isUninformed = group.configuration.voters == [node.id] && state.highestNodeID < node.id
         local.isGuest =
             isUninformed || peers.membership.isExpelled(node.id) || group.id == .spare || plan != nil
-            || state.record(of: group.id)?.phase == .aborted
+            || [.aborted, .removed].contains(state.record(of: group.id)?.phase)
     }
 
     /// A learner of an aborted plan may be assigned to the source before it has deleted its copy. It keeps the copy, but acknowledges

@@ -58,7 +58,7 @@ final class SplitKeeper {
         }
         if plan.phase != .planned {
             // The nodes of an aborted group delete their copies.
-            if plan.exists || !isNewSide { end(plan, isCommitted: plan.exists) }
+            if plan.hasServed || !isNewSide { end(plan, isCommitted: plan.hasServed) }
         } else if isNewSide {
             if bugs.contains(.servesBeforeCommit) { end(plan, isCommitted: true) }
             propose(.decideSplit(.init(groupID: plan.groupID, isCommitted: true)))
@@ -79,7 +79,7 @@ final class SplitKeeper {
         let missed = state.groups.first { $0.sourceGroupID == group.id && $0.groupID > last && $0.phase != .planned }
         if let missed {
             reached("a leader ends a split that has never frozen its group")
-            end(missed, isCommitted: missed.exists)
+            end(missed, isCommitted: missed.hasServed)
         }
     }
 

@@ -143,7 +143,7 @@ package final class Refounding {
         guard let split = replica.split else { return origin }
         // Otherwise the namespaces of that split would have no owner, or two.
         guard let plan = cluster.record(of: split.plan),
-            split.phase == .frozen || plan.exists == (split.phase == .committed)
+            split.phase == .frozen || plan.hasServed == (split.phase == .committed)
         else {
             throw .explained(
                 refusal + "it knows more of the split into group \(split.plan) than the cluster does.",

@@ -95,7 +95,8 @@ extension ExecutionMachine {
         MachineState(
             level: rules.level, highestNamespace: namespaces.highestNumber, newestForgotten: remembered.newestForgotten,
             rewoundIndex: rewoundIndex, split: split, origins: origins, watermarkMilliseconds: answers.watermark,
-            lacksDefault: namespaces.standard.isDeleted, logMilliseconds: aheadMilliseconds)
+            lacksDefault: namespaces.standard.isDeleted, logMilliseconds: aheadMilliseconds,
+            closedGroupIDs: namespaces.stubs.closedGroups)
     }
 
     // MARK: - Loading
@@ -108,6 +109,7 @@ extension ExecutionMachine {
         answers.watermark = stored.watermarkMilliseconds
         remembered.newestForgotten = stored.newestForgotten
         namespaces.restore(records, highestNumber: stored.highestNamespace, hasDefault: !stored.lacksDefault)
+        namespaces.stubs.closedGroups = stored.closedGroupIDs
         (split, origins) = (stored.split, stored.origins)
         splits.freeze()
         self.resetPieces = ResetPieces(all: resetPieces)

@@ -89,6 +89,7 @@ extension ExecutionCommand {
         case .endSplit(let command): type(of: command).requiredLevel
         case .forgetUpdate(let command): type(of: command).requiredLevel
         case .settleWaits(let command): type(of: command).requiredLevel
+        case .closeGroup(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -175,6 +176,7 @@ extension ExecutionCommand {
         case .endSplit(let command): command.runTarget
         case .forgetUpdate(let command): command.runTarget
         case .settleWaits(let command): command.runTarget
+        case .closeGroup(let command): command.runTarget
         }
     }
     var needsNamespace: Bool {
@@ -261,6 +263,7 @@ extension ExecutionCommand {
         case .endSplit(let command): command.needsNamespace
         case .forgetUpdate(let command): command.needsNamespace
         case .settleWaits(let command): command.needsNamespace
+        case .closeGroup(let command): command.needsNamespace
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -347,6 +350,7 @@ extension ExecutionCommand {
         case .endSplit(let command): command.receivers(from: run)
         case .forgetUpdate(let command): command.receivers(from: run)
         case .settleWaits(let command): command.receivers(from: run)
+        case .closeGroup(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -433,6 +437,7 @@ extension ExecutionCommand {
         case .endSplit(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .forgetUpdate(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .settleWaits(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .closeGroup(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -519,6 +524,7 @@ extension ExecutionCommand {
         case .endSplit(let command): command.expectedTasks
         case .forgetUpdate(let command): command.expectedTasks
         case .settleWaits(let command): command.expectedTasks
+        case .closeGroup(let command): command.expectedTasks
         }
     }
     package var traits: CommandTraits {
@@ -605,6 +611,7 @@ extension ExecutionCommand {
         case .endSplit(let command): command.traits
         case .forgetUpdate(let command): command.traits
         case .settleWaits(let command): command.traits
+        case .closeGroup(let command): command.traits
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -691,6 +698,7 @@ extension ExecutionCommand {
         case .endSplit(let command): try command.apply(in: engine, &change)
         case .forgetUpdate(let command): try command.apply(in: engine, &change)
         case .settleWaits(let command): try command.apply(in: engine, &change)
+        case .closeGroup(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil) -> Self {
@@ -938,5 +946,8 @@ extension ExecutionCommand {
     }
     @inlinable package static func settleWaits(run: LogIndex = 0, partners: [Partner] = [], lentIndex: LogIndex = 0) -> Self {
         .settleWaits(.init(run: run, partners: partners, lentIndex: lentIndex))
+    }
+    @inlinable package static func closeGroup(groupID: GroupID = 0, highestNumber: UInt32 = 0) -> Self {
+        .closeGroup(.init(groupID: groupID, highestNumber: highestNumber))
     }
 }

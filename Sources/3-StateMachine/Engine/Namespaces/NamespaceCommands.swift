@@ -6,6 +6,10 @@ extension ExecutionCommand.RegisterNamespace: RulesLevelCommand, GroupCommand {
         guard engine.group == .firstWorkflows else { throw .invalid("only group 1 registers namespaces") }
         guard shardGroupIDs.count != 1, shardGroupIDs.isPlacement
         else { throw .invalid("a namespace is spread over 2 to \(HashRange.shardCountMax) different groups") }
+        if let closed = (shardGroupIDs + [groupID]).first(where: engine.namespaces.stubs.closedGroups.contains) {
+            throw .precondition(
+                "group \(closed) is being removed: name another, and finish 'raftoral group remove \(closed)'")
+        }
         try engine.namespaces.register(record, in: groupID == 0 ? shardGroupIDs : [groupID], above: highestKnown)
         return .done
     }

@@ -10,6 +10,9 @@ package struct NamespaceStubs {
     /// Grows with each change. Not replicated.
     package private(set) var revision = 0
 
+    /// The groups that get no further namespace, because they are to be removed.
+    var closedGroups: [GroupID] = []
+
     package var count: Int { byNumber.count }
     func count(where test: (Namespace.Number) -> Bool) -> Int { byNumber.keys.count(where: test) }
     /// In the order of their numbers.

@@ -33,6 +33,7 @@ package struct Shards: FeatureCalls {
         router.serve(copier.sync)
         router.serve(copier.fetch)
         router.serve(RegistryCopy(workflows: workflows).serve)
+        router.serve(GroupClosing(workflows: workflows).close)
         workflows.add(ShardReconciler(workflows))
         workflows.add(LimitSharing(workflows, router))
     }

@@ -8,7 +8,7 @@ import RaftoralMessages
 package struct GroupCommand: NamedCommand {
     package static let info = CommandInfo(
         name: "group", summary: "Scale out: put namespaces on further groups of nodes.",
-        subcommands: [GroupList.self, Add.self, Split.self, Abort.self])
+        subcommands: [GroupList.self, Add.self, Split.self, Abort.self, Remove.self])
 
     struct NewNodes: ArgumentGroup {
         @Option(
@@ -35,7 +35,7 @@ package struct GroupCommand: NamedCommand {
     struct Add: ClientCommand {
         static let info = CommandInfo(
             name: "add", summary: "Make an empty group of spare nodes.",
-            details: "Start the nodes with --peers and --spare first. A group cannot be removed or merged later.")
+            details: "Start the nodes with --peers and --spare first.")
         @Include var options: ClientOptions
         @Include var new: NewNodes
 
@@ -93,6 +93,22 @@ package struct GroupCommand: NamedCommand {
                 await GroupWatch(client: client, group: side).waitUntilStraysAreGone()
             }
             client.report(view, "moved \(move)")
+        }
+    }
+
+    struct Remove: ClientCommand {
+        static let info = CommandInfo(
+            name: "remove", summary: "Retire a group that has no namespaces. Its nodes become spare.",
+            details:
+                "The group must be running. Earlier backups, and earlier times of the archive, still restore with it.")
+        @Include var options: ClientOptions
+        @Argument(help: "The group.") var group: UInt64
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            _ = try await client.write(RemoveGroupRequest(groupID: GroupID(group)))
+            client.report(
+                ["groupID": group],
+                "removed group \(group). Its nodes are spare. To take one out: raftoral cluster remove NODE")
         }
     }
 

@@ -62,6 +62,7 @@ extension GroupSummary {
     var state: String {
         switch phase {
         case .aborted: return "aborted"
+        case .removed: return "removed"
         case .awaited: return "awaits its restore"
         case .planned:
             guard let split else { return "planned" }

@@ -65,7 +65,7 @@ extension ArchiveCommand {
         private func list(_ chains: GroupChains, on loop: EventLoop) async throws(ArchiveError) {
             try await chains.refresh()
             var (all, oldest) = (GroupsView(clusterID: chains.first.clusterID), [GroupID: Int64]())
-            all.lackingGroups = chains.parts.filter { $0.end == nil }.map(\.group.rawValue)
+            all.lackingGroups = chains.liveParts.filter { $0.end == nil }.map(\.group.rawValue)
             for part in chains.parts where part.end != nil {
                 let survey = try await ArchiveSurvey(part.chain)
                 var view = try await describe(part.chain, survey, on: loop)

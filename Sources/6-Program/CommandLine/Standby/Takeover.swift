@@ -74,7 +74,7 @@ final class Takeover {
     private func parts(of chain: ArchiveChain) async throws -> [GroupChains.Part] {
         let chains = GroupChains(chain)
         try await chains.refresh()
-        return chains.parts
+        return chains.liveParts
     }
 
     // MARK: - Before the seal

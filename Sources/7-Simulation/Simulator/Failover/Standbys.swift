@@ -89,7 +89,7 @@ final class Standbys {
         guard simulation.options.hasGroups else { return [] }
         let chains = GroupChains(chain)
         try await chains.refresh()
-        var groups = chains.parts.map(\.group)
+        var groups = chains.liveParts.map(\.group)
         if groups.count > 1, proof == .archivedBound || proof == .oldClusterIsDown {
             groups = try await chains.cut(.common).positions.map(\.group)
         }

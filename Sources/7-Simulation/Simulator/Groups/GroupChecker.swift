@@ -150,7 +150,7 @@ final class GroupChecker {
             return onStep(.frozen, plan, entry.node)
         }
         guard before?.phase == .frozen, let record = membership.record(of: plan) else { return }
-        let shouldOwn = record.exists == (plan == group)
+        let shouldOwn = record.hasServed == (plan == group)
         let isRight = record.namespaces.allSatisfy {
             (owned[group]?[$0.number]?.range.contains($0.hashRange.last) == true) == shouldOwn
         }

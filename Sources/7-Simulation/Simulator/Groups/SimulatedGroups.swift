@@ -89,9 +89,9 @@ final class SimulatedGroups {
     func count(into statistics: inout SimulationStatistics) {
         let aborted = membership.groups.filter { $0.phase == .aborted }
         statistics.addedGroups = membership.groups.count { !$0.isSplit }
-        statistics.splits = membership.groups.count { $0.isSplit && $0.exists }
+        statistics.splits = membership.groups.count { $0.isSplit && $0.hasServed }
         statistics.halvings = membership.groups.count {
-            $0.exists && $0.namespaces.first?.keptHashRange.isWhole == false
+            $0.hasServed && $0.namespaces.first?.keptHashRange.isWhole == false
         }
         statistics.families = families?.endedCount ?? 0
         statistics.abortedSplits = aborted.count
@@ -251,7 +251,7 @@ final class SimulatedGroups {
         let places = truth.moving[plan.groupID] ?? []
         let entry: SplitEntry =
             isEnd
-            ? .end(plan: plan.groupID, isCommitted: plan.exists, namespaces: places)
+            ? .end(plan: plan.groupID, isCommitted: plan.hasServed, namespaces: places)
             : .split(plan: plan.groupID, founders: plan.founders, namespaces: places)
         leader.loop?.deliver {
             guard let cluster = leader.cluster else { return }

@@ -146,6 +146,7 @@ typedef struct Raftoral__Engine__ActivityPause Raftoral__Engine__ActivityPause;
 typedef struct Raftoral__Engine__PendingTimer Raftoral__Engine__PendingTimer;
 typedef struct Raftoral__Engine__Partner Raftoral__Engine__Partner;
 typedef struct Raftoral__Engine__SettleWaits Raftoral__Engine__SettleWaits;
+typedef struct Raftoral__Engine__CloseGroup Raftoral__Engine__CloseGroup;
 
 
 /* --- enums --- */
@@ -315,7 +316,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_SPLIT = 210,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_SPLIT = 211,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_FORGET_UPDATE = 400,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_SETTLE_WAITS = 401
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_SETTLE_WAITS = 401,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CLOSE_GROUP = 402
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -590,6 +592,7 @@ struct  Raftoral__Engine__ExecutionCommand
      */
     Raftoral__Engine__ForgetUpdate *forget_update;
     Raftoral__Engine__SettleWaits *settle_waits;
+    Raftoral__Engine__CloseGroup *close_group;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -830,10 +833,15 @@ struct  Raftoral__Engine__MachineState
    * the log's time at the last entry where it was ahead of that of the workflows
    */
   int64_t log_milliseconds;
+  /*
+   * that get no further namespace
+   */
+  size_t n_closed_group_ids;
+  uint64_t *closed_group_ids;
 };
 #define RAFTORAL__ENGINE__MACHINE_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__machine_state__descriptor) \
-    , 0, 0, 0, 0, NULL, 0,NULL, 0, 0, 0 }
+    , 0, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0,NULL }
 
 
 /*
@@ -3586,6 +3594,23 @@ struct  Raftoral__Engine__SettleWaits
     , 0, 0,NULL, 0 }
 
 
+/*
+ * Group 1 gives a group no further namespace, unless it has registered any since it found that group empty.
+ */
+struct  Raftoral__Engine__CloseGroup
+{
+  ProtobufCMessage base;
+  uint64_t group_id;
+  /*
+   * of its namespaces at that time
+   */
+  uint32_t highest_number;
+};
+#define RAFTORAL__ENGINE__CLOSE_GROUP__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__close_group__descriptor) \
+    , 0, 0 }
+
+
 /* Raftoral__Engine__ExecutionCommand methods */
 void   raftoral__engine__execution_command__init
                      (Raftoral__Engine__ExecutionCommand         *message);
@@ -5678,6 +5703,25 @@ Raftoral__Engine__SettleWaits *
 void   raftoral__engine__settle_waits__free_unpacked
                      (Raftoral__Engine__SettleWaits *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__CloseGroup methods */
+void   raftoral__engine__close_group__init
+                     (Raftoral__Engine__CloseGroup         *message);
+size_t raftoral__engine__close_group__get_packed_size
+                     (const Raftoral__Engine__CloseGroup   *message);
+size_t raftoral__engine__close_group__pack
+                     (const Raftoral__Engine__CloseGroup   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__close_group__pack_to_buffer
+                     (const Raftoral__Engine__CloseGroup   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__CloseGroup *
+       raftoral__engine__close_group__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__close_group__free_unpacked
+                     (Raftoral__Engine__CloseGroup *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Engine__ExecutionCommand_Closure)
@@ -6028,6 +6072,9 @@ typedef void (*Raftoral__Engine__Partner_Closure)
 typedef void (*Raftoral__Engine__SettleWaits_Closure)
                  (const Raftoral__Engine__SettleWaits *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__CloseGroup_Closure)
+                 (const Raftoral__Engine__CloseGroup *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -6157,6 +6204,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__activity_pause__descri
 extern const ProtobufCMessageDescriptor raftoral__engine__pending_timer__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__partner__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__settle_waits__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__close_group__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -23,6 +23,10 @@ typedef struct Raftoral__SplitGroupRequest Raftoral__SplitGroupRequest;
 typedef struct Raftoral__SplitGroupResponse Raftoral__SplitGroupResponse;
 typedef struct Raftoral__AbortSplitRequest Raftoral__AbortSplitRequest;
 typedef struct Raftoral__AbortSplitResponse Raftoral__AbortSplitResponse;
+typedef struct Raftoral__RemoveGroupRequest Raftoral__RemoveGroupRequest;
+typedef struct Raftoral__RemoveGroupResponse Raftoral__RemoveGroupResponse;
+typedef struct Raftoral__CloseGroupRequest Raftoral__CloseGroupRequest;
+typedef struct Raftoral__CloseGroupResponse Raftoral__CloseGroupResponse;
 typedef struct Raftoral__AssignNodeRequest Raftoral__AssignNodeRequest;
 typedef struct Raftoral__AssignNodeResponse Raftoral__AssignNodeResponse;
 typedef struct Raftoral__ListGroupsRequest Raftoral__ListGroupsRequest;
@@ -52,7 +56,11 @@ typedef enum _Raftoral__GroupPhase {
   /*
    * a restored or recovered cluster waits for its first node
    */
-  RAFTORAL__GROUP_PHASE__GROUP_PHASE_AWAITED = 4
+  RAFTORAL__GROUP_PHASE__GROUP_PHASE_AWAITED = 4,
+  /*
+   * it has served, and its id is not given again
+   */
+  RAFTORAL__GROUP_PHASE__GROUP_PHASE_REMOVED = 5
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__GROUP_PHASE)
 } Raftoral__GroupPhase;
 
@@ -208,6 +216,60 @@ struct  Raftoral__AbortSplitResponse
 
 
 /*
+ * Names a group without namespaces.
+ */
+struct  Raftoral__RemoveGroupRequest
+{
+  ProtobufCMessage base;
+  uint64_t group_id;
+};
+#define RAFTORAL__REMOVE_GROUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__remove_group_request__descriptor) \
+    , 0 }
+
+
+/*
+ * The group is removed, and its nodes delete their replicas.
+ */
+struct  Raftoral__RemoveGroupResponse
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__REMOVE_GROUP_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__remove_group_response__descriptor) \
+     }
+
+
+/*
+ * Names the group that is to be removed.
+ */
+struct  Raftoral__CloseGroupRequest
+{
+  ProtobufCMessage base;
+  uint64_t group_id;
+};
+#define RAFTORAL__CLOSE_GROUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__close_group_request__descriptor) \
+    , 0 }
+
+
+/*
+ * The group stays empty.
+ */
+struct  Raftoral__CloseGroupResponse
+{
+  ProtobufCMessage base;
+  /*
+   * since this time of its log. Its archive, if there is one, has all earlier entries
+   */
+  int64_t milliseconds;
+};
+#define RAFTORAL__CLOSE_GROUP_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__close_group_response__descriptor) \
+    , 0 }
+
+
+/*
  * Names a spare node and its future group.
  */
 struct  Raftoral__AssignNodeRequest
@@ -240,7 +302,7 @@ struct  Raftoral__ListGroupsRequest
 {
   ProtobufCMessage base;
   /*
-   * only this one, also if it was aborted; 0: all but those whose abort is settled
+   * only this one, also if it was aborted; 0: all but the removed ones, and those whose abort is settled
    */
   uint64_t group_id;
 };
@@ -526,6 +588,82 @@ Raftoral__AbortSplitResponse *
 void   raftoral__abort_split_response__free_unpacked
                      (Raftoral__AbortSplitResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__RemoveGroupRequest methods */
+void   raftoral__remove_group_request__init
+                     (Raftoral__RemoveGroupRequest         *message);
+size_t raftoral__remove_group_request__get_packed_size
+                     (const Raftoral__RemoveGroupRequest   *message);
+size_t raftoral__remove_group_request__pack
+                     (const Raftoral__RemoveGroupRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__remove_group_request__pack_to_buffer
+                     (const Raftoral__RemoveGroupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RemoveGroupRequest *
+       raftoral__remove_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__remove_group_request__free_unpacked
+                     (Raftoral__RemoveGroupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__RemoveGroupResponse methods */
+void   raftoral__remove_group_response__init
+                     (Raftoral__RemoveGroupResponse         *message);
+size_t raftoral__remove_group_response__get_packed_size
+                     (const Raftoral__RemoveGroupResponse   *message);
+size_t raftoral__remove_group_response__pack
+                     (const Raftoral__RemoveGroupResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__remove_group_response__pack_to_buffer
+                     (const Raftoral__RemoveGroupResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RemoveGroupResponse *
+       raftoral__remove_group_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__remove_group_response__free_unpacked
+                     (Raftoral__RemoveGroupResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__CloseGroupRequest methods */
+void   raftoral__close_group_request__init
+                     (Raftoral__CloseGroupRequest         *message);
+size_t raftoral__close_group_request__get_packed_size
+                     (const Raftoral__CloseGroupRequest   *message);
+size_t raftoral__close_group_request__pack
+                     (const Raftoral__CloseGroupRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__close_group_request__pack_to_buffer
+                     (const Raftoral__CloseGroupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__CloseGroupRequest *
+       raftoral__close_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__close_group_request__free_unpacked
+                     (Raftoral__CloseGroupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__CloseGroupResponse methods */
+void   raftoral__close_group_response__init
+                     (Raftoral__CloseGroupResponse         *message);
+size_t raftoral__close_group_response__get_packed_size
+                     (const Raftoral__CloseGroupResponse   *message);
+size_t raftoral__close_group_response__pack
+                     (const Raftoral__CloseGroupResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__close_group_response__pack_to_buffer
+                     (const Raftoral__CloseGroupResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__CloseGroupResponse *
+       raftoral__close_group_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__close_group_response__free_unpacked
+                     (Raftoral__CloseGroupResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__AssignNodeRequest methods */
 void   raftoral__assign_node_request__init
                      (Raftoral__AssignNodeRequest         *message);
@@ -701,6 +839,18 @@ typedef void (*Raftoral__AbortSplitRequest_Closure)
 typedef void (*Raftoral__AbortSplitResponse_Closure)
                  (const Raftoral__AbortSplitResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__RemoveGroupRequest_Closure)
+                 (const Raftoral__RemoveGroupRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__RemoveGroupResponse_Closure)
+                 (const Raftoral__RemoveGroupResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__CloseGroupRequest_Closure)
+                 (const Raftoral__CloseGroupRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__CloseGroupResponse_Closure)
+                 (const Raftoral__CloseGroupResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__AssignNodeRequest_Closure)
                  (const Raftoral__AssignNodeRequest *message,
                   void *closure_data);
@@ -748,6 +898,14 @@ struct Raftoral__GroupService_Service
                       const Raftoral__AbortSplitRequest *input,
                       Raftoral__AbortSplitResponse_Closure closure,
                       void *closure_data);
+  void (*remove_group)(Raftoral__GroupService_Service *service,
+                       const Raftoral__RemoveGroupRequest *input,
+                       Raftoral__RemoveGroupResponse_Closure closure,
+                       void *closure_data);
+  void (*close_group)(Raftoral__GroupService_Service *service,
+                      const Raftoral__CloseGroupRequest *input,
+                      Raftoral__CloseGroupResponse_Closure closure,
+                      void *closure_data);
   void (*assign_node)(Raftoral__GroupService_Service *service,
                       const Raftoral__AssignNodeRequest *input,
                       Raftoral__AssignNodeResponse_Closure closure,
@@ -768,6 +926,8 @@ void raftoral__group_service__init (Raftoral__GroupService_Service *service,
       function_prefix__ ## list_groups,\
       function_prefix__ ## split_group,\
       function_prefix__ ## abort_split,\
+      function_prefix__ ## remove_group,\
+      function_prefix__ ## close_group,\
       function_prefix__ ## assign_node,\
       function_prefix__ ## describe_group  }
 void raftoral__group_service__add_group(ProtobufCService *service,
@@ -785,6 +945,14 @@ void raftoral__group_service__split_group(ProtobufCService *service,
 void raftoral__group_service__abort_split(ProtobufCService *service,
                                           const Raftoral__AbortSplitRequest *input,
                                           Raftoral__AbortSplitResponse_Closure closure,
+                                          void *closure_data);
+void raftoral__group_service__remove_group(ProtobufCService *service,
+                                           const Raftoral__RemoveGroupRequest *input,
+                                           Raftoral__RemoveGroupResponse_Closure closure,
+                                           void *closure_data);
+void raftoral__group_service__close_group(ProtobufCService *service,
+                                          const Raftoral__CloseGroupRequest *input,
+                                          Raftoral__CloseGroupResponse_Closure closure,
                                           void *closure_data);
 void raftoral__group_service__assign_node(ProtobufCService *service,
                                           const Raftoral__AssignNodeRequest *input,
@@ -805,6 +973,10 @@ extern const ProtobufCMessageDescriptor raftoral__split_group_request__descripto
 extern const ProtobufCMessageDescriptor raftoral__split_group_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__abort_split_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__abort_split_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__remove_group_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__remove_group_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__close_group_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__close_group_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__assign_node_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__assign_node_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__list_groups_request__descriptor;

@@ -544,10 +544,14 @@ struct  Raftoral__SyncRegistryRequest
    * without it, `deleted_id` only has a shard of a spread namespace deliver its last callbacks
    */
   protobuf_c_boolean deletes_shard;
+  /*
+   * the call fails unless the group has no namespace, and its archive shows that
+   */
+  protobuf_c_boolean proves_empty;
 };
 #define RAFTORAL__SYNC_REGISTRY_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__sync_registry_request__descriptor) \
-    , {0,NULL}, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0 }
+    , {0,NULL}, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0 }
 
 
 struct  Raftoral__SyncRegistryResponse__EndpointDigestsEntry
@@ -586,10 +590,14 @@ struct  Raftoral__SyncRegistryResponse
    */
   size_t n_endpoint_digests;
   Raftoral__SyncRegistryResponse__EndpointDigestsEntry **endpoint_digests;
+  /*
+   * for `proves_empty`: the time of that state
+   */
+  int64_t empty_milliseconds;
 };
 #define RAFTORAL__SYNC_REGISTRY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__sync_registry_response__descriptor) \
-    , 0,NULL, 0, 0, 0, 0,NULL }
+    , 0,NULL, 0, 0, 0, 0,NULL, 0 }
 
 
 struct  Raftoral__ForwardedCall

@@ -31,6 +31,7 @@ typedef struct Raftoral__State__GroupRecord Raftoral__State__GroupRecord;
 typedef struct Raftoral__State__NamespaceClaims Raftoral__State__NamespaceClaims;
 typedef struct Raftoral__State__DirectoryMember Raftoral__State__DirectoryMember;
 typedef struct Raftoral__State__DirectoryState Raftoral__State__DirectoryState;
+typedef struct Raftoral__State__DirectoryRemoveGroup Raftoral__State__DirectoryRemoveGroup;
 
 
 /* --- enums --- */
@@ -49,7 +50,8 @@ typedef enum {
   RAFTORAL__STATE__DIRECTORY_COMMAND__COMMAND_SETTLE_SPLIT = 7,
   RAFTORAL__STATE__DIRECTORY_COMMAND__COMMAND_PUBLISH_NAMESPACES = 8,
   RAFTORAL__STATE__DIRECTORY_COMMAND__COMMAND_REFOUND_GROUP = 9,
-  RAFTORAL__STATE__DIRECTORY_COMMAND__COMMAND_ASSIGN_NODE = 10
+  RAFTORAL__STATE__DIRECTORY_COMMAND__COMMAND_ASSIGN_NODE = 10,
+  RAFTORAL__STATE__DIRECTORY_COMMAND__COMMAND_REMOVE_GROUP = 11
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__STATE__DIRECTORY_COMMAND__COMMAND__CASE)
 } Raftoral__State__DirectoryCommand__CommandCase;
 
@@ -74,6 +76,10 @@ struct  Raftoral__State__DirectoryCommand
     Raftoral__State__DirectoryPublishNamespaces *publish_namespaces;
     Raftoral__State__DirectoryRefoundGroup *refound_group;
     Raftoral__State__DirectoryAssignNode *assign_node;
+    /*
+     * From protocol level 9 on.
+     */
+    Raftoral__State__DirectoryRemoveGroup *remove_group;
   };
 };
 #define RAFTORAL__STATE__DIRECTORY_COMMAND__INIT \
@@ -304,10 +310,14 @@ struct  Raftoral__State__GroupRecord
    */
   char *origin;
   char *request_id;
+  /*
+   * of a removed group: a state from this time on is without it
+   */
+  int64_t removed_milliseconds;
 };
 #define RAFTORAL__STATE__GROUP_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__state__group_record__descriptor) \
-    , 0, RAFTORAL__GROUP_PHASE__GROUP_PHASE_UNSPECIFIED, 0, 0,NULL, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , 0, RAFTORAL__GROUP_PHASE__GROUP_PHASE_UNSPECIFIED, 0, 0,NULL, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -411,6 +421,20 @@ struct  Raftoral__State__DirectoryState
 #define RAFTORAL__STATE__DIRECTORY_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__state__directory_state__descriptor) \
     , (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL, 0,NULL, 0,NULL }
+
+
+/*
+ * Follows CloseGroup.
+ */
+struct  Raftoral__State__DirectoryRemoveGroup
+{
+  ProtobufCMessage base;
+  uint64_t group_id;
+  int64_t milliseconds;
+};
+#define RAFTORAL__STATE__DIRECTORY_REMOVE_GROUP__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__state__directory_remove_group__descriptor) \
+    , 0, 0 }
 
 
 /* Raftoral__State__DirectoryCommand methods */
@@ -698,6 +722,25 @@ Raftoral__State__DirectoryState *
 void   raftoral__state__directory_state__free_unpacked
                      (Raftoral__State__DirectoryState *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__State__DirectoryRemoveGroup methods */
+void   raftoral__state__directory_remove_group__init
+                     (Raftoral__State__DirectoryRemoveGroup         *message);
+size_t raftoral__state__directory_remove_group__get_packed_size
+                     (const Raftoral__State__DirectoryRemoveGroup   *message);
+size_t raftoral__state__directory_remove_group__pack
+                     (const Raftoral__State__DirectoryRemoveGroup   *message,
+                      uint8_t             *out);
+size_t raftoral__state__directory_remove_group__pack_to_buffer
+                     (const Raftoral__State__DirectoryRemoveGroup   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__State__DirectoryRemoveGroup *
+       raftoral__state__directory_remove_group__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__state__directory_remove_group__free_unpacked
+                     (Raftoral__State__DirectoryRemoveGroup *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__State__DirectoryCommand_Closure)
@@ -745,6 +788,9 @@ typedef void (*Raftoral__State__DirectoryMember_Closure)
 typedef void (*Raftoral__State__DirectoryState_Closure)
                  (const Raftoral__State__DirectoryState *message,
                   void *closure_data);
+typedef void (*Raftoral__State__DirectoryRemoveGroup_Closure)
+                 (const Raftoral__State__DirectoryRemoveGroup *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -766,6 +812,7 @@ extern const ProtobufCMessageDescriptor raftoral__state__group_record__descripto
 extern const ProtobufCMessageDescriptor raftoral__state__namespace_claims__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__state__directory_member__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__state__directory_state__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__state__directory_remove_group__descriptor;
 
 PROTOBUF_C__END_DECLS
 

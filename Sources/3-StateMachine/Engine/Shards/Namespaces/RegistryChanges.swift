@@ -47,6 +47,19 @@ extension ExecutionCommand.ChangeRegistry: GroupCommand {
     }
 }
 
+extension ExecutionCommand.CloseGroup: GroupCommand {
+    static var requiredLevel: UInt32 { Version.guaranteesLevel }
+
+    func apply(in engine: ExecutionMachine, _: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        guard !engine.namespaces.stubs.closedGroups.contains(groupID) else { return .done }
+        guard engine.namespaces.highestNumber == highestNumber else {
+            throw .unavailable("a namespace was created meanwhile: try again")
+        }
+        engine.namespaces.stubs.closedGroups.append(groupID)
+        return .done
+    }
+}
+
 extension ExecutionRejection {
     static var undeletableDefault: Self { .precondition("the namespace 'default' cannot be deleted") }
 }

@@ -37,6 +37,7 @@ struct Registry {
         completion: @escaping (Result<[SyncRegistryResponse], GRPCStatus>) -> Void
     ) {
         var (answers, waiter) = ([SyncRegistryResponse](), Optional(completion))
+        if groups.isEmpty { completion(.success([])) }
         for group in groups {
             send(group) { result in
                 switch result {
@@ -121,8 +122,11 @@ struct Registry {
 struct NamespacePlaces {
     private var places: [Namespace.Number: [(place: NamespacePlace, group: GroupID)]] = [:]
 
+    private let removed: [GroupID]
+
     init(_ membership: MembershipState) {
-        for record in membership.groups where record.exists {
+        removed = membership.groups.filter { $0.phase == .removed }.map(\.groupID)
+        for record in membership.groups where record.hasServed {
             for place in record.namespaces { places[place.number, default: []].append((place, record.groupID)) }
         }
         // Only the claims tell the other shards of a stub that a recovery has lost.
@@ -138,10 +142,12 @@ struct NamespacePlaces {
         let later = (places[stub.number] ?? []).filter { stub.number == 0 || $0.place.id == stub.id }
         let shards =
             stub.firstShards.map { ($0.range.first, $0.group) } + later.map { ($0.place.hashRange.first, $0.group) }
-        return Dictionary(shards, uniquingKeysWith: max).ordered { $0.key < $1.key }.map(\.value)
+        return Dictionary(shards, uniquingKeysWith: max).ordered { $0.key < $1.key }.map(\.value).filter {
+            !removed.contains($0)
+        }
     }
 
-    func home(of stub: NamespaceRecord) -> GroupID { groups(of: stub).first ?? stub.groupID }
+    func home(of stub: NamespaceRecord) -> GroupID { groups(of: stub).first ?? .firstWorkflows }
 }
 
 extension MembershipState {

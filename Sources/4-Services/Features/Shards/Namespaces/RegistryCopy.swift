@@ -19,6 +19,7 @@ struct RegistryCopy {
         }
         workflows.read(for: call) { engine in
             guard !engine.awaitsCommit else { return call.failAsMoved() }
+            if request.provesEmpty { return GroupClosing(workflows: workflows).proveEmpty(call) }
             guard !request.deletedID.isEmpty,
                 let doomed = engine.namespaces.all.first(where: { $0.record.id == request.deletedID })?.record
             else { return call.respond(report(.done)) }

@@ -59,6 +59,14 @@ struct RegistryKeeper {
             guard let stub = stubs.first(where: { $0.creatingGroups.contains(id) }) else { continue }
             run(.creation, in: id) { create(stub, in: id, $0) }
         }
+        // A recovered group 1 may have lost the answer of a group that is gone since.
+        for stub in stubs {
+            for id in stub.creatingGroups where group.membership.record(of: id)?.phase == .removed {
+                run(.creation, in: .firstWorkflows) {
+                    propose(.settleStub(NamespaceRecord(number: stub.number, id: stub.id, groupID: id)), $0)
+                }
+            }
+        }
         let claimedIDs = Set(claimed.map(\.id))
         for stub in stubs where stub.number != 0 && stub.stubTask != .creation {
             guard stub.stubTask == .deletion || !claimedIDs.contains(stub.id) else { continue }

@@ -53,6 +53,26 @@ final class CommandCoverageTests: XCTestCase {
         var registry = SimulationOptions(seed: 1)
         registry.drawPlan(features: [.namespaces, .nexus], groups: true)
         _ = run(registry, "registry")
+        var losses = SimulationOptions(seed: 1)
+        losses.plan = try Plan(
+            """
+            nodes 1 shards 1 archive false
+            1 0 backUp
+            2 2000 start a plain refuse child d terminating idle
+            3 2600 export a
+            4 4000 restore plain
+            5 4100 revive a
+            """)
+        _ = run(losses, "losses")
+        var removal = SimulationOptions(seed: 1)
+        removal.plan = try Plan(
+            """
+            nodes 1 shards 1 archive false
+            1 0 split whole toTheEnd plain
+            2 3000 split whole toTheEnd plain
+            3 6000 removeGroups
+            """)
+        _ = run(removal, "removal")
         // The other commands need the clients and the workers, a lost leader, or a choice that seed 1 has not made.
         for seed: UInt64 in 1...40 where !missing.isEmpty {
             var options = SimulationOptions(seed: seed)

@@ -106,6 +106,10 @@ extension Action {
                 halves: $1[0] == "halving", Examination.SplitCourse(rawValue: $1[1]) ?? .toTheEnd,
                 delaysAnswers: $1[2] == "slowWorkers")
         },
+        cluster("removeGroups", .splits, rarely: .init(counts: 1...2, percents: 30...95)) { exam, _ in
+            exam.cluster.groups?.removeGroups()
+            exam.cluster.pass(.milliseconds(500)) { false }
+        },
         cluster("backUp", .backups, rarely: .init(counts: 1...2, percents: 10...60)) { exam, step in
             exam.cluster.inflict(Fault(kind: .backUp, at: 0, duration: 0, choice: exam.choice(step)))
         },

@@ -119,6 +119,12 @@ final class GroupChecker {
         for record in state.groups where record.isSplit && !record.isSettled {
             let former = before.record(of: record.groupID)?.phase
             guard record.phase != former else { continue }
+            if record.phase == .removed {
+                if former != nil, let name = namespaces(of: record.groupID).first {
+                    checker.fail(Self.outcomeRule, "group \(record.groupID) is removed with the namespace \(name)")
+                }
+                continue
+            }
             moving[record.groupID] = record.namespaces
             if former == .planned, record.phase == .serving, owned[record.groupID] == nil {
                 checker.fail(Self.copiesRule, "group \(record.groupID) has committed no entry")

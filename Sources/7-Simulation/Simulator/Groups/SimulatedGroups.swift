@@ -139,6 +139,7 @@ final class SimulatedGroups {
     private func growLater() {
         simulation.world.schedule(after: .milliseconds(random.draw(1...2 * profile.pauseMilliseconds))) {
             [unowned self] in
+            if simulation.isRough, !simulation.isCalmed, random.chance(perMille: 200) { removeGroups() }
             guard simulation.isRough, membership.workflowGroups.count < profile.groupCountMax else { return }
             if !simulation.isCalmed { grow() }
             growLater()
@@ -156,6 +157,9 @@ final class SimulatedGroups {
         let halves = drawsSpread()
         if !names.isEmpty { ask(splitting(names, of: source, halves: halves)) }
     }
+
+    /// The cluster has to refuse those that have namespaces.
+    func removeGroups() { for group in membership.workflowGroups { ask(RemoveGroupRequest(groupID: group)) } }
 
     private func addition() -> AddGroupRequest {
         requestCount += 1

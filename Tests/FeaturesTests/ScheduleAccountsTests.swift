@@ -100,6 +100,19 @@ final class ScheduleAccountsTests: XCTestCase {
         guard case .refused(.precondition) = result else { return XCTFail("\(result)") }
     }
 
+    func test_newTimesKeepAllOverdueActionsOrAreRefused() throws {
+        for (level, overdue, kept, dropped): (UInt32, Int64, Int, Int64) in [
+            (8, 600, 256, 344), (9, 600, 600, 0), (9, 5_000, 0, 0),
+        ] {
+            let bench = try ScheduleBench(level: level)
+            try bench.create("@every 1s", .bufferAll, window: 1_000_000)
+            bench.now += overdue
+            XCTAssertEqual(try bench.update { $0.definition.spec = .init() } == .done, kept > 0)
+            XCTAssertEqual(bench.progress.buffer.count, kept)
+            XCTAssertEqual(bench.progress.droppedCount, dropped)
+        }
+    }
+
     func test_whatWaitsAfterTheLastActionIsDropped() throws {
         let bench = try ScheduleBench()
         try bench.create("@every 10s", .bufferAll) { $0.state = .init(limitedActions: true, remainingActions: 2) }

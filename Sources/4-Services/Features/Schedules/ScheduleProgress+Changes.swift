@@ -48,27 +48,35 @@ extension ScheduleProgress {
         collectScheduled(at: now, &times, capacity: capacity, startingCount: Self.collectedCountMax)
         state.paused = wasPaused
         collectBackfills(&times, capacity: capacity, countMax: Self.collectedCountMax)
-        if var changed { try replace(&times, by: &changed, at: now) }
+        if var changed { try replace(&times, by: &changed, at: now, capacity: capacity) }
         (policies, state) = (update.policies, update.state)
         if state.paused, !wasPaused { pausedMilliseconds = now }
         followOverlapPolicy()
     }
 
-    /// Drops the old times that have come and are not in the buffer, except one that waits for its jitter and still matches.
-    private mutating func replace(_ old: inout ScheduleTimes, by new: inout ScheduleTimes, at now: Int64)
+    /// Takes the overdue old times into the buffer. Drops the others that have come, except one that waits for its jitter and still matches.
+    private mutating func replace(_ old: inout ScheduleTimes, by new: inout ScheduleTimes, at now: Int64, capacity: Int)
         throws(ExecutionRejection)
     {
         let seconds = now / 1_000
+        let refusal = ExecutionRejection.precondition(
+            "the schedule has too many overdue times to change them now: let it run with a short catch-up window first")
         var kept: Int64?
         old.leftStepCount = 10 * ScheduleTimes.stepCountMax
         while mayHaveTime(through: seconds) {
-            guard old.leftStepCount > 0 else {
-                throw .precondition(
-                    "the schedule has too many overdue times to change them now: let it run with a short catch-up window first"
-                )
-            }
+            guard old.leftStepCount > 0 else { throw refusal }
             if nextSeconds > 0, nextMilliseconds > now, new.next(after: nextSeconds - 1) == .at(nextSeconds) {
                 kept = nextSeconds
+            } else if nextSeconds > 0, old.rules.keepsOverdueActions, !isSpent, nextMilliseconds <= now,
+                now - nextMilliseconds <= policies.catchupWindow.milliseconds
+            {
+                let dropped = droppedCount
+                admit(
+                    .init(
+                        nominalSeconds: nextSeconds, dueMilliseconds: nextMilliseconds, overlap: policies.overlapPolicy),
+                    capacity: capacity)
+                guard droppedCount == dropped else { throw refusal }
+                old.takenCount += 1
             } else if nextSeconds > 0 {
                 droppedCount += 1
                 old.takenCount += 1

@@ -24,7 +24,7 @@ struct ScheduleCalls {
         router.serve(createSchedule)
         router.serve(updateSchedule)
         router.serve(patchSchedule)
-        workflows.serve(Temporal.DeleteScheduleRequest.self) { .deleteSchedule(scheduleID: $0.scheduleID) }
+        router.serve(deleteSchedule)
         router.serve(describeSchedule)
         router.serve(listScheduleMatchingTimes)
         router.serve(listSchedules)
@@ -65,7 +65,16 @@ struct ScheduleCalls {
             let command = ExecutionCommand.UpdateSchedule(
                 scheduleID: request.scheduleID, requestID: request.requestID, definition: $0, policies: $1, state: $2,
                 conflictToken: request.conflictToken)
-            workflows.execute(.updateSchedule(command), in: request.namespaceName, for: call)
+            execute(
+                .updateSchedule(command), on: request.scheduleID, in: request.namespaceName, entryCount: 0, for: call
+            ) { call.respond([]) }
+        }
+    }
+
+    /// A start that is on its way to another shard is to happen before the deletion, and not after it.
+    func deleteSchedule(_ call: any ServiceCall, _ request: Temporal.DeleteScheduleRequest) {
+        advance(request.scheduleID, in: request.namespaceName, entryCount: 0) {
+            workflows.execute(.deleteSchedule(scheduleID: request.scheduleID), in: request.namespaceName, for: call)
         }
     }
 
@@ -85,12 +94,12 @@ struct ScheduleCalls {
 
     /// Callers expect the workflow of a trigger to exist when they have their answer. If it does not yet, the leader starts it.
     private func execute(
-        _ command: ExecutionCommand, on id: String, in name: String, for call: any ServiceCall,
+        _ command: ExecutionCommand, on id: String, in name: String, entryCount: Int = 2, for call: any ServiceCall,
         answer: @escaping () -> Void
     ) {
         workflows.group.propose(command, in: name) { result in
             guard call.succeeded(result) != nil else { return }
-            advance(id, in: name, entryCount: 2, answer)
+            advance(id, in: name, entryCount: entryCount, answer)
         }
     }
 

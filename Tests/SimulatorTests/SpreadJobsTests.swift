@@ -225,11 +225,31 @@ final class SpreadJobsTests: ClusterOfShards {
     func test_aShardThatWasDownStartsItsPartOnlyIfTheJobIsRecent() throws {
         let groups = try spread()
         let ids = try groups.flatMap { try startWorkflows(1, in: $0) }
+        // The group fails just after the home has checked it.
+        func startUnchecked(_ id: String) throws {
+            let request = Temporal.StartBatchOperationRequest(
+                namespace: namespace, visibilityQuery: "WorkflowType = 'order'", jobID: id, reason: "test",
+                operation: .signalOperation(.init(signal: "go")))
+            let start = ExecutionCommand.StartBatch(
+                request: request, part: .init(hashRange: try shard(of: groups[0]).range))
+            let (home, name) = (try leader(of: groups[0]), namespace)
+            let workflows = try XCTUnwrap(home.node).workflows
+            home.loop.deliver {
+                BatchCalls(workflows: workflows).select(
+                    for: start, in: name, for: LocalCall<SyncBatchPartResponse> { _ in }
+                ) {
+                    workflows.group.propose(.startBatch($0), in: name) { _ in }
+                }
+            }
+            letTimePass(.seconds(10))
+        }
         try whileDown(groups[1]) {
             XCTAssertThrowsError(try signal(job: "old")) { XCTAssertEqual(($0 as? GRPCStatus)?.code, .unavailable) }
+            XCTAssertThrowsError(try job("old")) { XCTAssertEqual(($0 as? GRPCStatus)?.code, .notFound) }
+            try startUnchecked("old")
             XCTAssertTrue(try job("old").reason.contains("the counts lack that group"))
             letTimePass(.milliseconds(UInt64(BatchParts.partDelayMillisecondsMax)))
-            XCTAssertThrowsError(try signal())
+            try startUnchecked("j")
         }
         letTimePass(.seconds(10))
         XCTAssertEqual(try [progress("old"), progress()], ["failed 1 1 0", "completed 2 2 0"])

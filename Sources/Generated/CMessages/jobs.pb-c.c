@@ -277,7 +277,7 @@ void   raftoral__reset_relative_response__free_unpacked
   assert(message->base.descriptor == &raftoral__reset_relative_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__sync_batch_part_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__sync_batch_part_request__field_descriptors[5] =
 {
   {
     "namespace",
@@ -327,8 +327,21 @@ static const ProtobufCFieldDescriptor raftoral__sync_batch_part_request__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "milliseconds",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SyncBatchPartRequest, milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__sync_batch_part_request__field_indices_by_name[] = {
+  4,   /* field[4] = milliseconds */
   0,   /* field[0] = namespace */
   3,   /* field[3] = namespace_number */
   2,   /* field[2] = principal */
@@ -337,7 +350,7 @@ static const unsigned raftoral__sync_batch_part_request__field_indices_by_name[]
 static const ProtobufCIntRange raftoral__sync_batch_part_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__sync_batch_part_request__descriptor =
 {
@@ -347,7 +360,7 @@ const ProtobufCMessageDescriptor raftoral__sync_batch_part_request__descriptor =
   "Raftoral__SyncBatchPartRequest",
   "raftoral",
   sizeof(Raftoral__SyncBatchPartRequest),
-  4,
+  5,
   raftoral__sync_batch_part_request__field_descriptors,
   raftoral__sync_batch_part_request__field_indices_by_name,
   1,  raftoral__sync_batch_part_request__number_ranges,

@@ -15,12 +15,15 @@ public struct SyncBatchPartRequest: WireMessage {
     public var principal: [UInt8]
     /// Because another namespace may take the name.
     public var namespaceNumber: UInt32
+    /// The time at the home; 0: it runs release 0.4.0.
+    public var milliseconds: Int64
 
-    public init(namespace: String = "", start: [UInt8] = [], principal: [UInt8] = [], namespaceNumber: UInt32 = 0) {
+    public init(namespace: String = "", start: [UInt8] = [], principal: [UInt8] = [], namespaceNumber: UInt32 = 0, milliseconds: Int64 = 0) {
         self.namespace = namespace
         self.start = start
         self.principal = principal
         self.namespaceNumber = namespaceNumber
+        self.milliseconds = milliseconds
     }
 }
 
@@ -42,11 +45,13 @@ extension SyncBatchPartRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.SyncBatchPartRequest.namespace"),
             start: FieldReader.bytes(raw.pointee.start),
             principal: FieldReader.bytes(raw.pointee.principal),
-            namespaceNumber: raw.pointee.namespace_number)
+            namespaceNumber: raw.pointee.namespace_number,
+            milliseconds: raw.pointee.milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.milliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.milliseconds)) }
         if self.namespaceNumber != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.namespaceNumber)) }
         if !self.principal.isEmpty { writer.bytes(3, self.principal) }
         if !self.start.isEmpty { writer.bytes(2, self.start) }

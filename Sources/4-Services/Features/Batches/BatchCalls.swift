@@ -48,6 +48,16 @@ struct BatchCalls {
         var start = ExecutionCommand.StartBatch(request: request, fingerprint: bytes.fingerprint, variant: variant)
         let namespace = workflows.engine.namespaces[name]
         if let range = namespace?.range, !range.isWhole { start.part = .init(hashRange: range) }
+        BatchParts(workflows: workflows).checkShards(for: start, in: name, call) { [start] in
+            begin(start, bound, in: name, for: call)
+        }
+    }
+
+    private func begin(
+        _ asked: ExecutionCommand.StartBatch, _ bound: BoundFilter, in name: String, for call: any ServiceCall
+    ) {
+        var start = asked
+        let (request, namespace) = (asked.request, workflows.engine.namespaces[name])
         guard request.executions.isEmpty else {
             guard call.accept(unless: bound.confirmed.isEmpty ? nil : "WITHIN needs a filter before it") else { return }
             return select(for: start, in: name, for: call) { propose($0, in: name, for: call) }

@@ -45,10 +45,14 @@ struct  Raftoral__SyncBatchPartRequest
    * because another namespace may take the name
    */
   uint32_t namespace_number;
+  /*
+   * the time at the home; 0: it runs release 0.4.0
+   */
+  int64_t milliseconds;
 };
 #define RAFTORAL__SYNC_BATCH_PART_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__sync_batch_part_request__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, 0 }
+    , (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, 0, 0 }
 
 
 struct  Raftoral__SyncBatchPartResponse

@@ -47,13 +47,31 @@ struct BatchParts {
             let start = first > 0 && job.part?.failure == "" && starts(first) ? whole : brief
             return SyncBatchPartRequest(
                 namespace: name, start: ExecutionCommand.startBatch(start).encoded(), principal: job.principal,
-                namespaceNumber: job.namespace)
+                namespaceNumber: job.namespace,
+                milliseconds: workflows.group.isLeader
+                    ? workflows.group.milliseconds : workflows.engine.newestMilliseconds)
         } completion: { answers in
             let survey = Survey(answers)
             guard survey.haveAllEnded else { return completion(survey) }
             workflows.group.propose(.endBatch(jobID: job.request.jobID, sum: survey.sum), in: name) { _ in
                 completion(survey)
             }
+        }
+    }
+
+    /// Fails the call if a shard does not answer, so that a job which could run only in part does not begin.
+    func checkShards(
+        for start: ExecutionCommand.StartBatch, in name: String, _ call: any ServiceCall, _ body: @escaping () -> Void
+    ) {
+        guard let part = start.part, let number = workflows.engine.namespaces[name]?.number,
+            workflows.engine[Batches.self]?.job(start.request.jobID, in: number) == nil
+        else { return body() }
+        let inquiry = ExecutionCommand.startBatch(.init(request: .init(jobID: start.request.jobID), part: part))
+        workflows.router?.surveyShards(of: name, timeout: .milliseconds(Self.progressWaitMillisecondsMax)) { _ in
+            SyncBatchPartRequest(namespace: name, start: inquiry.encoded(), namespaceNumber: number)
+        } completion: { answers in
+            guard let silence = Survey(answers).silence else { return call.isCancelled ? () : body() }
+            call.failAsUnavailableEverywhere("no batch job has started, because \(silence): try again when it is back")
         }
     }
 
@@ -110,7 +128,8 @@ struct BatchParts {
             let starts = known == nil && asked.request.operation != nil
             let stops = !part.failure.isEmpty && known?.part?.hasEnded != true
             guard !namespace.isHome, starts || stops else { return report(on: asked, in: name, to: call) }
-            if !stops, workflows.group.milliseconds - Self.partDelayMillisecondsMax > part.homeMilliseconds {
+            let now = request.milliseconds > 0 ? request.milliseconds : workflows.group.milliseconds
+            if !stops, now - Self.partDelayMillisecondsMax > part.homeMilliseconds {
                 part.failure =
                     "group \(engine.group) could not start its part within \(Self.partDelayMillisecondsMax / 1_000) s, "
                     + "so the job has left its workflows alone: start another job for them"

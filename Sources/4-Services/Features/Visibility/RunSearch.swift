@@ -69,6 +69,7 @@ struct RunSearch {
         }
         let result = Result { () throws(FilterProblem) in try Condition(filter, stuck: stuck, names.attribute) }
         guard case .success(let condition) = result else { return result }
+        if let problem = problem(withShortIDsIn: condition) { return .failure(problem) }
         let resolved = try tellingPauses(in: resolvingShortIDs(in: condition))
         guard scope.owned.hasStrays else { return .success(resolved) }
         return .success(.all(resolved.conjuncts + [.term(Term(subject: .isOwned(scope.owned)))]))

@@ -21,6 +21,21 @@ extension RunSearch {
         }
     }
 
+    /// Only one shard knows the run, so the others would miss its relatives.
+    func problem(withShortIDsIn condition: Condition) -> FilterProblem? {
+        for term in condition.terms where !scope.range.isWhole {
+            guard case .column(let column, .oneOf(let values)) = term.subject,
+                [.parentRunID, .rootRunID].contains(column)
+            else { continue }
+            for case .text(let text) in values where RunID(text) != nil {
+                return .invalid(
+                    "in a spread namespace, \(column.rawValue) takes the UUID of a run: 'raftoral workflow show \(text)' has it"
+                )
+            }
+        }
+        return nil
+    }
+
     private func uuid(for value: StateValue) throws(StorageError) -> StateValue {
         guard case .text(let text) = value, let id = RunID(text),
             case .success(let run)? = try RunReader(database, group: scope.group).runWithoutEvents(id.index),

@@ -8,6 +8,7 @@ final class KnownGroups: GroupDirectory {
     private let membershipGroup: RaftGroup
     private let peers: PeerTable
     private weak var readiness: Readiness?
+    private lazy var coverage = CoverageWatch(clock: local.node.clock)
     private var cachedIndex: LogIndex?
     private var cachedReplicas = FlatMap<GroupID, [Replica]>()
     private(set) var groups: [GroupID] = []
@@ -31,6 +32,7 @@ final class KnownGroups: GroupDirectory {
         if cachedIndex != membershipGroup.appliedIndex {
             let state = peers.membership.state
             (cachedIndex, cachedReplicas, groups) = (membershipGroup.appliedIndex, FlatMap(), state.workflowGroups)
+            if local.id == .firstWorkflows { coverage.follow(state) }
         }
         // This node's group may be ahead of its membership.
         if !router.isAmongGroups,
@@ -38,6 +40,9 @@ final class KnownGroups: GroupDirectory {
         {
             router.isAmongGroups = true
             local.timeWaits.reportProblems(of: local.id)
+            local.node.problems.add("shards") { [weak self] in
+                self.flatMap { $0.isLeader ? $0.coverage.problems : nil } ?? []
+            }
         }
     }
 

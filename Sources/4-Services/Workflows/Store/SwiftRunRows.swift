@@ -95,7 +95,10 @@ package enum SwiftRunRows {
         if plainByteCount > describedByteCountMax {
             // These rows are not packed, so they can be much larger than the store.
             let needed = UInt64(plainByteCount) + UInt64(plainByteCount) / 4 + SpaceReserve.scarceByteCount
-            guard !database.isTrial, (try? database.requireSpace(for: needed, to: "describe")) != nil else { return }
+            guard !database.isTrial, (try? database.requireSpace(for: needed, to: "describe")) != nil else {
+                // Empty views would say that there are no workflows.
+                return try database.run("DROP VIEW workflows; DROP VIEW steps;")
+            }
         }
         for index in try reader.indexes(where: isSwift, [.text(Execution.functionQueue)]) {
             let run: WorkflowRun?

@@ -23,6 +23,7 @@ from compatibility.stored_swift import Stored, check_requests, check_workflows
 from compatibility.workflows_in_flight import WorkflowsInFlight
 from faults.workflow_load import Load, check_results, check_values
 from membership.equal_nodes import Site, says
+from sharding import couriers
 from sharding.groups import Groups
 from storage import store_checks
 from storage.small_disks import start as start_on
@@ -249,6 +250,29 @@ def test_shards_of_both_versions_finish_their_workflows_together(processes, prev
     exchange(nodes, 0, processes)
     asyncio.run(asyncio.wait_for(stored_runs.finish_all(processes, groups.entry, runs), PATIENCE))
     asyncio.run(asyncio.wait_for(stored_features.finish_all(processes, groups.entry, features), PATIENCE))
+    groups.command("cluster", "verify")
+
+
+def test_messages_between_shards_outlive_a_rolling_upgrade(processes, previous):
+    groups = Groups(previous, 3)
+    level = groups.entry.status().protocol_level
+    if level < GROUPS_LEVEL:
+        pytest.skip("the previous version has only one workflow group")
+    groups.halve(1, "default", count=3)
+
+    def await_traffic():
+        goal = groups.entry.group().applied_index + 300
+        wait_for("the load continues", lambda: groups.entry.group().applied_index > goal)
+
+    def upgrade():
+        for place in range(3):
+            for nodes in groups.members.values():
+                await_traffic()
+                exchange(nodes, place, processes)
+        wait_for("the level rises", lambda: groups.entry.status().protocol_level > level)
+        await_traffic()
+
+    print(asyncio.run(asyncio.wait_for(couriers.deliver_during(groups.entry.address, upgrade), 10 * PATIENCE)), "couriers")
     groups.command("cluster", "verify")
 
 

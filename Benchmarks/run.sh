@@ -62,6 +62,8 @@ case ${1:-} in
         measure replication.durability ;;
     scale) ## the busiest node of 1, 2 and 4 groups (2 minutes)
         measure replication.scale ;;
+    signals) ## 500 signals to one workflow, in one group and across shards (1 minute)
+        measure replication.signals ;;
     wire) ## unary echo; PEERS=1 first installs and builds its peers: nghttpd, grpc C++ and grpc-swift-2
         [ -z "${PEERS:-}" ] || Benchmarks/transport/build-peers.sh
         product=grpc-echo-server

@@ -78,6 +78,7 @@ everything() { for _ in 1 2 3; do make stress NAME=everything || return; done; }
 promotion() { make stress NAME=everything PROMOTE=1; }
 splits() {
     make simulate COUNT="${COUNT:-1000}" SHARDS=1 && make stress NAME=everything SPLITS=1 && make bench NAME=scale &&
+        make bench NAME=signals &&
         RAFTORAL_SPREAD=1 pytest Tests/Python/temporal_api/test_temporal_{scenarios,features}.py
 }
 failover() { needs_root && scripts/deps.sh haproxy iproute2 nftables && make build && python -m faults.one_bad_node; }

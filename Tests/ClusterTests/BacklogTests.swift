@@ -87,8 +87,8 @@ final class BacklogTests: XCTestCase {
         var answerCount = 0
         while group.core.hasReady {
             group.step(
-                Message(kind: .heartbeat, to: 1, from: 2, term: 2, commit: Self.begin + Self.entryCount),
-                milliseconds: 0)
+                Message(kind: .heartbeat, to: 1, from: 2, term: 2, commit: Self.begin + Self.entryCount)
+            ) { _ in EntryTime(workflows: 0, log: 0) }
             let turn = try turn(group)
             if group.appliedIndex < Self.begin + Self.entryCount {
                 // The next turn sends it when this one was ended by its share.

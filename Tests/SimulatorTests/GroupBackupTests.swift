@@ -14,7 +14,7 @@ import XCTest
 /// Backups of several groups, and groups that return to a cluster.
 final class GroupBackupTests: ClusterOfGroups {
     private func time(at machine: TestMachine) throws -> Int64 {
-        try XCTUnwrap(machine.node).cluster.localGroup.estimatedMilliseconds
+        try XCTUnwrap(machine.node).cluster.localGroup.logMilliseconds
     }
 
     private func begin(_ group: GroupID, at machine: TestMachine, cut: Int64, meanwhile: () -> Void = {}) throws

@@ -15,10 +15,6 @@ public final class ExecutionMachine {
     public internal(set) var settings: MachineSettings?
     /// The newest time that a command came with, once there are settings.
     public internal(set) var newestMilliseconds: Int64 = 0
-    /// As `MachineState.logMilliseconds`. The engine only stores it.
-    package var aheadMilliseconds: Int64 = 0
-    /// Orders this state among those of all groups.
-    package var logMilliseconds: Int64 { max(newestMilliseconds, aheadMilliseconds) }
     public var proposals = AppliedProposals()
     public let variables = Variables()
     /// The state of features. Each applies the commands that it knows.

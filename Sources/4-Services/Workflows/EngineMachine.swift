@@ -135,7 +135,7 @@ package final class EngineMachine: StateMachine {
     }
 
     private func recordLead(of entry: AppliedEntry) {
-        if entry.leadMilliseconds > 0 { engine.aheadMilliseconds = entry.logMilliseconds }
+        if entry.leadMilliseconds > 0 { engine.answers.aheadMilliseconds = entry.logMilliseconds }
     }
 
     /// Returns false if the entry is for the engine. A command after the stop has no effect, and its proposer gets no result.
@@ -309,7 +309,7 @@ package final class EngineMachine: StateMachine {
     }
 
     package var newestMilliseconds: Int64 { max(engine.newestMilliseconds, fence.newestMilliseconds) }
-    package var logMilliseconds: Int64 { max(engine.logMilliseconds, fence.newestMilliseconds) }
+    package var logMilliseconds: Int64 { max(newestMilliseconds, engine.answers.aheadMilliseconds) }
     package var keepsTwoTimes: Bool { engine.rules.level >= Version.guaranteesLevel }
     package var recognisedProposalCount: UInt64 { engine.recognisedProposalCount }
 

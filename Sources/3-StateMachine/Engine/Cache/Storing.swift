@@ -95,7 +95,7 @@ extension ExecutionMachine {
         MachineState(
             level: rules.level, highestNamespace: namespaces.highestNumber, newestForgotten: remembered.newestForgotten,
             rewoundIndex: rewoundIndex, split: split, origins: origins, watermarkMilliseconds: answers.watermark,
-            lacksDefault: namespaces.standard.isDeleted, logMilliseconds: aheadMilliseconds,
+            lacksDefault: namespaces.standard.isDeleted, logMilliseconds: answers.aheadMilliseconds,
             closedGroupIDs: namespaces.stubs.closedGroups)
     }
 
@@ -105,7 +105,7 @@ extension ExecutionMachine {
         _ stored: MachineState, namespaces records: [NamespaceRecord] = [], resetPieces: [StoredResetPiece] = []
     ) {
         rules = Rules(level: stored.level)
-        (rewoundIndex, aheadMilliseconds) = (stored.rewoundIndex, stored.logMilliseconds)
+        (rewoundIndex, answers.aheadMilliseconds) = (stored.rewoundIndex, stored.logMilliseconds)
         answers.watermark = stored.watermarkMilliseconds
         remembered.newestForgotten = stored.newestForgotten
         namespaces.restore(records, highestNumber: stored.highestNamespace, hasDefault: !stored.lacksDefault)

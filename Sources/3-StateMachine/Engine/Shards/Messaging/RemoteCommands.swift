@@ -85,7 +85,7 @@ extension ExecutionCommand.ForgetAnswers: GroupCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         // A sender that is refused reaches the time of this entry, which must let it pass.
-        guard milliseconds < max(change.now, engine.logMilliseconds) else { throw .outdated }
+        guard milliseconds < max(change.now, engine.answers.aheadMilliseconds) else { throw .outdated }
         engine.answers.forget(keys, in: namespace, sentUntil: milliseconds)
         return .done
     }

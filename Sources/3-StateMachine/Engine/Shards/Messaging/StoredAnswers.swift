@@ -23,6 +23,8 @@ package final class StoredAnswers {
 
     /// A copy of a message that was sent before this time is refused, because its answer may be forgotten.
     package internal(set) var watermark: Int64 = 0
+    /// As `MachineState.logMilliseconds`. Watermarks go by the time of the log.
+    package var aheadMilliseconds: Int64 = 0
     package private(set) var all: [Key: StoredAnswer] = [:]
     private var changed: Set<Key> = []
 

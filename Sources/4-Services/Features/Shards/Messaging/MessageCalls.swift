@@ -93,7 +93,7 @@ struct MessageCalls {
                 let confirmed = absent.filter { namespace.owns($0.senderHash) && !open.contains($0.id) }
                 call.respond(
                     ConfirmAnswersResponse(
-                        keys: confirmed.map { $0.encoded() }, milliseconds: engine.logMilliseconds))
+                        keys: confirmed.map { $0.encoded() }, milliseconds: workflows.machine.logMilliseconds))
             }
         }
     }

@@ -116,7 +116,8 @@ final class MessageLine {
 
     private func takeBatch(from engine: ExecutionMachine) -> Batch {
         var batch = Batch(
-            request: .init(namespaceNumber: namespace.number, sentMilliseconds: engine.logMilliseconds))
+            request: .init(namespaceNumber: namespace.number, sentMilliseconds: workflows?.machine.logMilliseconds ?? 0)
+        )
         while let run = queue.first(1).first, !needsFetch(run, engine) {
             let messages = messages(of: run, in: engine)
             let count = messages.prefix { add($0, to: &batch) }.count

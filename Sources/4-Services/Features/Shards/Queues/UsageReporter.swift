@@ -143,7 +143,7 @@ final class UsageReporter {
 
     private func survey() -> ShardUsage {
         var usage = header
-        (usage.knownIndex, usage.logMilliseconds) = (group.appliedIndex, dispatcher.engine.logMilliseconds)
+        (usage.knownIndex, usage.logMilliseconds) = (group.appliedIndex, group.newestMilliseconds)
         (usage.ceilings, usage.handovers) = (namespace.ceilings, namespace.handovers)
         usage.storedByteCount = namespace.ownByteCount
         let limits = namespace.sharedLimits.filter { $0.settings?.countingIndex ?? 0 == 0 }

@@ -507,6 +507,24 @@ final class RemoteMessageTests: XCTestCase {
         XCTAssertEqual(events("child"), [wholeChild[0], "childWorkflowExecutionTerminated"])
     }
 
+    func test_aResetRepeatsNoSignalThatHasWaitedWithinItsGroup() {
+        for (level, count): (UInt32, Int) in [(8, 2), (9, 1)] {
+            begin(atLevel: level)
+            let near = ids(of: here)[0]
+            here.start(near)
+            let protected = here.take(near)
+            here.run(near).state.spoiltTaskCount = 100
+            here.complete(here.take(), .signal(to: near))
+            let point = addResetPoint()
+            here.terminate()
+            here.complete(protected)
+            here.pass(1_000)
+            reset(to: point)
+            here.pass(1_000)
+            XCTAssertEqual(here.events(near).count { $0 == "workflowExecutionSignaled" }, count)
+        }
+    }
+
     func test_aResetRepeatsNothingThatWasAnsweredAfterTheEnd() {
         let other = ids(of: there)[1]
         there.start(other)

@@ -229,6 +229,11 @@ package struct Deliveries {
 
     /// Puts the answer into the history of the sender.
     func report(_ answer: MessageAnswer, to message: OutgoingMessage, of sender: Execution, _ change: inout Change) {
+        if !sender.isRunning, change.rules.keepsLocalAnswers, sender.outbox.foreignHash(of: message.content) == nil,
+            let event = event(for: answer, to: message)
+        {
+            engine.update(sender, &change) { $0.buffer(event, $1) }
+        }
         if case .startChild(let child)? = message.content, answer.outcome == .done {
             engine.update(sender, &change) { $0.children.didStart(answer.runID, child, message.initiatedEventID, &$1) }
         } else if sender.isRunning, let event = event(for: answer, to: message) {

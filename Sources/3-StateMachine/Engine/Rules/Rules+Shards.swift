@@ -9,6 +9,9 @@ extension Rules {
     /// A run's messages wait for those of the earlier runs of its id. Before: a successor repeated some remote ones, and overtook the rest.
     package var ordersMessagesOfRuns: Bool { isLevel9 }
 
+    /// An ended run keeps the answers from its own group, too. Before: a reset sent those messages again.
+    package var keepsLocalAnswers: Bool { isLevel9 }
+
     /// A change of a schedule's times keeps all overdue actions, or is refused. Before: it dropped those beyond 256.
     package var keepsOverdueActions: Bool { isLevel9 }
 }

@@ -87,7 +87,7 @@ extension OutboxPart {
 
     // MARK: - Resets
 
-    /// The answers that other shards have given after the end of the run.
+    /// The answers that have come after the end of the run.
     var lateAnswers: [EventAttributes] { run.isRunning ? [] : run.state.bufferedEvents.compactMap(\.attributes) }
 
     /// The remote messages from before the reset point keep their keys and their sender, because a copy may be in flight. So do

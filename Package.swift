@@ -48,7 +48,7 @@ let imports: KeyValuePairs = [
     "6-Program/CommandLine":
         "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Workflows Features Node Reactor ObjectStores Raftoral Transfer ClientCommands Arguments FoundationEssentials Glibc Synchronization",
     "7-Simulation/StorageTesting": "Storage",
-    "7-Simulation/Auditor": "Protobuf TemporalMessages OperatorMessages",
+    "7-Simulation/Auditor": "Transport Protobuf TemporalMessages OperatorMessages",
     "7-Simulation/Simulator":
         "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Router Workflows Node Web Transfer Auditor Foundation Glibc",
     "7-Simulation/SimulatorName": "Simulator",

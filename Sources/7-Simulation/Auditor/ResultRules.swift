@@ -1,3 +1,5 @@
+import RaftoralTransport
+import RaftoralBase
 import RaftoralTemporalMessages
 
 /// The name of a Nexus operation, which says what its handler does.
@@ -10,6 +12,16 @@ package struct OperationName {
     package init(_ text: String) {
         let words = text.split(separator: " ", maxSplits: 3).map(String.init) + ["", "", "", ""]
         (tag, workflowID, style, orders) = (words[0], words[1], words[2], words[3])
+    }
+
+    /// As the SDKs write it, and with the handler's chain.
+    package func token(firstRunID: String) -> String {
+        let json = #"{"t":1,"ns":"default","wid":"\#(workflowID)","run":"\#(firstRunID)"}"#
+        return String(decoding: Base64.encode(Array(json.utf8)), as: UTF8.self)
+    }
+
+    package static func firstRunID(inToken token: String) -> String {
+        Base64.decode(eitherAlphabet: Array(token.utf8)).flatMap { JSONReader($0[...]).member("run") } ?? token
     }
 }
 

@@ -83,7 +83,9 @@ package struct Run {
             case .activityTaskCancelRequestedEventAttributes(let request):
                 if let place = places[request.scheduledEventID] { steps[place].withdrawalTime = event.time }
             case .nexusOperationStartedEventAttributes(let start):
-                if let place = places[start.scheduledEventID] { steps[place].handlerRunID = start.operationToken }
+                if let place = places[start.scheduledEventID] {
+                    steps[place].handlerRunID = OperationName.firstRunID(inToken: start.operationToken)
+                }
             case .workflowTaskFailedEventAttributes(let failed) where failed.newRunID == runID:
                 let reason = (try? Temporal.Failure(decoding: failed.failure))?.message ?? ""
                 origin = Origin(baseRunID: failed.baseRunID, reason: reason, eventID: event.eventID, time: event.time)

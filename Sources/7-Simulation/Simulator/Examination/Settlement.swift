@@ -15,7 +15,8 @@ final class Settlement {
 
     /// The workers are at work, so these reasons would hide a fault.
     private static let poorExcuses: [WaitReason] = [
-        .limit, .backlog, .noWorker, .workflowTaskFails, .activityFails, .noHandler, .operationFails,
+        .limit, .backlog, .noWorker, .workflowTaskFails, .activityFails, .noHandler, .operationFails, .otherShard,
+        .lost,
     ]
 
     init(_ clients: Clients, _ plan: Plan) {
@@ -149,6 +150,11 @@ final class Settlement {
             let request = GetWaitsRequest(namespace: defaultNamespace, runIDs: [wait.runID])
             let shown = try? await caller.send(request).get().waits.first
             if let shown, shown.isStuck, !Self.poorExcuses.contains(shown.reason) { continue }
+            if ["revive", "restore", "afterOutage"].contains(where: words.contains),
+                [.lost, .otherShard].contains(shown?.reason)
+            {
+                continue
+            }
             // A task that has failed often while its endpoint was gone has a timeout of minutes.
             if has("renewing"), let shown, shown.isStuck, shown.summary.contains("\"work\" not found") { continue }
             clients.auditor.report(

@@ -36,7 +36,7 @@ struct Handler {
             let cancel = Temporal.RequestCancelWorkflowExecutionRequest(
                 namespace: defaultNamespace,
                 workflowExecution: .init(workflowID: OperationName(operation.operation).workflowID),
-                firstExecutionRunID: operation.operationToken)
+                firstExecutionRunID: OperationName.firstRunID(inToken: operation.operationToken))
             if case .failure(let status) = await caller.send(cancel), status.isPassing { return .failure(Refusal()) }
             return .success(.cancelOperation(.init()))
         }
@@ -56,7 +56,8 @@ struct Handler {
         request.requestID = operation.requestID
         request.completionCallbacks = [.init(nexus: .init(url: operation.callback, header: operation.callbackHeader))]
         switch await caller.send(request, patience: 5) {
-        case .success(let run): return .success(.asyncSuccess(.init(operationToken: run.firstExecutionRunID)))
+        case .success(let run):
+            return .success(.asyncSuccess(.init(operationToken: name.token(firstRunID: run.firstExecutionRunID))))
         case .failure(let status): return .failure(status.isPassing ? Refusal() : Refusal(type: "CONFLICT"))
         }
     }

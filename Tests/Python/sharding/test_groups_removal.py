@@ -8,7 +8,7 @@ from temporalio.client import Client
 
 from backups.folder_archive import ARCHIVE, archive, archived_time
 from backups.standbys import Standby, promote
-from sharding.groups import Groups, listed, wait_until_equal
+from sharding.groups import Groups, answered, listed, wait_until_equal, wait_until_in_step
 from sharding.restores import restore_all
 from support.nodes import wait_for
 
@@ -50,6 +50,25 @@ def test_only_an_empty_group_is_removed_and_its_node_serves_again(processes):
     start(groups.entry, "first")
     assert groups.split(1, "shop", nodes=groups.members.pop(2)) == 3
     assert workflows(groups.entry) == ["first"]
+
+
+def test_the_nodes_of_a_removed_group_admit_each_other(processes):
+    groups = Groups(processes)
+    groups.command("namespace", "create", "mail")
+    nodes = groups[groups.split(1, "mail", count=3)]
+    groups.command("namespace", "delete", "mail", "--yes")
+    groups.wait_until_steady(only_group=0)
+    absent = next(node for node in nodes if node is not groups.leader(2))
+    absent.end()
+    groups.change("group", "remove", 2)
+    groups.restart(absent)
+    answered(lambda: all(view.group_id != 2 for node in nodes for view in node.status().groups))
+    groups.restart(*nodes)
+    wait_until_in_step(*groups.nodes)
+    groups.command("namespace", "create", "shop")
+    start(nodes[0], "first")
+    groups.command("backup", "--out", "alone")
+    assert workflows(restore_all(processes, "alone")[0]) == ["first"]
 
 
 def test_all_times_around_the_life_of_a_group_are_restored(processes):

@@ -81,7 +81,9 @@ final class PeerAdmission {
         }
         learnPresent(peer)
         updateAcknowledged()
-        judge(call, request.instance, peers.inboundStreams[peer] == nil ? .none : .unproven)
+        var other = request.instance
+        other.positions += peers.membership.state.positionsOfRemovedGroups
+        judge(call, other, peers.inboundStreams[peer] == nil ? .none : .unproven)
     }
 
     private func judge(_ call: any ServiceCall, _ other: NodeInstance, _ contact: PeerInstances.Contact) {

@@ -181,3 +181,10 @@ extension NodeInstance {
         nodeID == other.nodeID && incarnation == other.incarnation && token == other.token
     }
 }
+
+extension MembershipState {
+    /// A node deletes the log of a removed group, which therefore counts as complete. Either side of a handshake may know that first.
+    var positionsOfRemovedGroups: [GroupPosition] {
+        groups.filter { $0.phase == .removed }.map { GroupPosition(groupID: $0.groupID, index: LogIndex(1 << 61)) }
+    }
+}

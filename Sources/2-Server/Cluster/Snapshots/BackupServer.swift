@@ -148,7 +148,9 @@ final class BackupServer {
             return GRPCStatus(.unavailable, "node \(node.id) does not serve group \(wanted): ask a node of that group")
         }
         if group.servesOwnGroup, membership.state.workflowGroups == [group.id],
-            group.raft.machine.split?.phase != .committed
+            group.raft.machine.split.map({
+                $0.phase != .committed || membership.state.record(of: $0.plan)?.phase == .removed
+            }) ?? true
         {
             return nil
         }

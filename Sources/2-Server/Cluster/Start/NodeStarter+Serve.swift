@@ -55,7 +55,8 @@ extension NodeStarter {
         }
         let instance = NodeInstance(
             nodeID: identity.nodeID, incarnation: identity.incarnation, token: token ?? random.next(),
-            positions: groups.filter { $0.id != .spare }.map { GroupPosition(groupID: $0.id, index: $0.recoveredEnd) })
+            positions: groups.filter { $0.id != .spare }.map { GroupPosition(groupID: $0.id, index: $0.recoveredEnd) }
+                + membership.state.positionsOfRemovedGroups)
         // A node that changes its group does not wait for members that are down. Each refuses it until it has shaken hands.
         if members == nil, inheritance == nil {
             let known = StartHandshake.members(membership, membershipEntries)

@@ -199,6 +199,10 @@ final class UsageReporter {
         notes.wants.removeAll { now > ($0.last ?? now) + .milliseconds(Self.callMemoryMilliseconds) }
         notes.wants = notes.wants.map { ($0.limit, $0.key, $0.first ?? group.milliseconds, $0.last ?? now) }
         all += notes.wants.map { ($0.limit, SlotWant(key: $0.key, count: 1, waitingMilliseconds: $0.first ?? 0)) }
+        // The home compares the ages of all shards, so they go by the logs. Whole seconds make no news with each entry.
+        for place in all.indices where all[place].1.waitingMilliseconds > 0 {
+            all[place].1.waitingMilliseconds += group.leadMilliseconds / 1_000 * 1_000
+        }
         return Dictionary(grouping: all, by: \.0).mapValues { $0.map(\.1) }
     }
 }

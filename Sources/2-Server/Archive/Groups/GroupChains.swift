@@ -181,7 +181,7 @@ package final class GroupChains {
     package func cut(_ choice: Cut.Choice) async throws(ArchiveError) -> Cut {
         if choice == .common {
             guard let time = commonMilliseconds() else { throw lack(of: parts.first { $0.end?.last ?? 0 == 0 }) }
-            return try await cut(at: time)
+            return try await cut(at: time, refusesJumps: false)
         }
         var positions: [Cut.Position] = []
         for part in liveParts {
@@ -191,7 +191,8 @@ package final class GroupChains {
         return try await cut(of: positions) { _ in true }
     }
 
-    package func cut(at milliseconds: Int64) async throws(ArchiveError) -> Cut {
+    /// - Parameter refusesJumps: whoever names a time that a log has jumped over does not mean the state before that jump.
+    package func cut(at milliseconds: Int64, refusesJumps: Bool = true) async throws(ArchiveError) -> Cut {
         if let part = part(lacking: max(0, milliseconds)) {
             let earlier = commonMilliseconds(until: milliseconds).map(ArchivePoint.text)
             throw .refused(
@@ -201,7 +202,7 @@ package final class GroupChains {
         }
         var positions: [Cut.Position] = []
         for part in parts(at: max(0, milliseconds)) {
-            positions.append(try await part.chain.position(at: milliseconds))
+            positions.append(try await part.chain.position(at: milliseconds, refusesJumps: refusesJumps))
         }
         return try await cut(of: positions) { $0.removedMilliseconds <= milliseconds }
     }
@@ -244,7 +245,7 @@ package final class GroupChains {
 
 extension ArchiveChain {
     /// The state before the first entry that is later than the time. Precondition: the chain has such an entry.
-    fileprivate func position(at milliseconds: Int64) async throws(ArchiveError) -> Cut.Position {
+    fileprivate func position(at milliseconds: Int64, refusesJumps: Bool) async throws(ArchiveError) -> Cut.Position {
         let name = try await name(reaching: milliseconds + 1)
         let object = try await read(name)
         let isConfirmed = try await confirmed(name, object?.header) != nil
@@ -253,6 +254,15 @@ extension ArchiveChain {
             throw .refused(
                 "\(ArchivePoint.text(milliseconds)) is pruned from the archive of group \(group). 'raftoral archive list' "
                     + "shows the times that all groups have")
+        }
+        if refusesJumps, let next = object?.entries.first(where: { $0.index > index }),
+            let time = try? ProposalEnvelope(decoding: next.data).time, time.workflows < milliseconds,
+            milliseconds < time.log - 5_000
+        {
+            throw .refused(
+                "another group's clock was ahead, so the archive of group \(group) jumps from \(ArchivePoint.text(time.workflows)) to "
+                    + "\(ArchivePoint.text(time.log)). Add \((time.log - time.workflows) / 1_000) s to the time, or find it with 'raftoral archive log'"
+            )
         }
         return Cut.Position(group: group, point: ArchivePoint(index: index, milliseconds: milliseconds), digest: digest)
     }

@@ -20,15 +20,21 @@ package struct StatusCommand: ClientCommand {
     package func run(_ client: ClusterClient) async throws(ClientFailure) {
         let overview = try await client.call(
             GetOverviewRequest(namespace: namespace, allNamespaces: namespace.isEmpty))
-        if options.output == .json { Console.json(StatusView(overview)) } else { show(overview) }
+        if options.output == .json {
+            Console.json(StatusView(overview))
+        } else {
+            show(overview, timeOfDay: client.environment.clock.wallMilliseconds)
+        }
         if overview.health != .well { throw ClientFailure("", overview.health == .down ? .unavailable : .failed) }
     }
 
-    private func show(_ overview: GetOverviewResponse) {
+    private func show(_ overview: GetOverviewResponse, timeOfDay: Int64) {
         let (cluster, now) = (overview.cluster, overview.nowMilliseconds)
-        let backup = cluster.backupMilliseconds == 0 ? "" : " Last backup \(age(cluster.backupMilliseconds, now)) ago."
+        let backup =
+            cluster.backupMilliseconds == 0 ? "" : " Last backup \(age(cluster.backupMilliseconds, timeOfDay)) ago."
         let archive =
-            cluster.archiveMilliseconds == 0 ? "" : " Archived until \(age(cluster.archiveMilliseconds, now)) ago."
+            cluster.archiveMilliseconds == 0
+            ? "" : " Archived until \(age(cluster.archiveMilliseconds, timeOfDay)) ago."
         Console.show("\(cluster.health.symbol) \(cluster.verdict)\(archive)\(backup)")
         for note in cluster.notes { Console.show("  • \(note)") }
         if cluster.health == .down, overview.stateMilliseconds > 0 {

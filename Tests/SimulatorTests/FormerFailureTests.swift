@@ -75,6 +75,10 @@ final class FormerFailureTests: XCTestCase {
         4 4000 restore plain
         5 4100 revive a
         """,
+        "one broken link makes the status advise a recovery": """
+        nodes 1 shards 3 archive false
+        1 0 cutLink oneWay
+        """,
     ]
 
     func testNoneBreaksARule() throws {

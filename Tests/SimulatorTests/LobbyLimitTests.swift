@@ -52,7 +52,8 @@ final class LobbyLimitTests: ClusterOfLobbies {
     private func loseAnswer() throws -> Worker<Temporal.PollActivityTaskQueueRequest> {
         let group = try spread()[1]
         try announce(taskCount: 1, in: group)
-        network.block(try leader(of: group).loop.host, machines[0].loop.host)
+        let shard = try leader(of: group)
+        for machine in machines where machine !== shard { network.block(shard.loop.host, machine.loop.host) }
         let worker = open(activityPoll())
         XCTAssertEqual(try queues(of: group).map(\.taskCount), [0])
         letTimePass(.milliseconds(2 * Lobby.visitMillisecondsMax))

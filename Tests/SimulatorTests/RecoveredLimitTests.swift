@@ -32,10 +32,12 @@ final class RecoveredLimitTests: ClusterOfShards {
         former.end()
         letTimePass(.seconds(10))
         let host = try leader(of: other).loop.host
-        network.block(host, next.loop.host)
-        network.block(next.loop.host, host)
         _ = try XCTUnwrap(next.recover(joining: machines[0].address)).get()
         machines = machines.map { $0 === former ? next : $0 }
+        for machine in machines where machine.loop.host != host {
+            network.block(host, machine.loop.host)
+            network.block(machine.loop.host, host)
+        }
         _ = try XCTUnwrap(next.start(peers: [machines[0].address], untilItLeads: false)).get()
         waitUntil("the group has a leader") { next.node?.workflows.group.isLeader == true }
     }

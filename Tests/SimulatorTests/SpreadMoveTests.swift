@@ -126,6 +126,7 @@ final class SpreadMoveTests: ClusterOfShards {
             shardNamespace: namespace, holder: ExportCalls.holder(""), workflowID: receiver,
             keys: [message.key.encoded()])
         XCTAssertNotEqual(try call(question, at: target).obstacle, "")
+        for relay in machines where relay !== target { network.block(relay.address.host, target.address.host) }
         expect(.unavailable, "does not answer") { try hold(sender) }
         network.healAll()
         letTimePass(.seconds(15))

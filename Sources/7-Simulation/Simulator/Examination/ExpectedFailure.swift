@@ -71,13 +71,6 @@ struct ExpectedFailure: Sendable {
                 """
         ) { $0.has("takeAddress") },
         .init(
-            name: "one broken link makes the status advise a recovery", issue: 75, rules: [.noNeedlessRecovery],
-            plan: """
-                nodes 1 shards 3 archive false
-                1 0 cutLink oneWay
-                """
-        ) { $0.hasGroups && $0.has("cutLink") },
-        .init(
             name: "the status counts a node that follows no leader", issue: 75, rules: [.statusShowsStalls],
             plan: """
                 nodes 3 shards 1 archive false

@@ -23,6 +23,8 @@ package final class Auditor {
     private(set) var deletedRunIDs: Set<String> = []
     /// The ended runs that were read before their deletion.
     private var savedRuns: [Run] = []
+    /// False once the clocks of groups differ: the timestamps of different workflow ids then say nothing about their order.
+    package var hasOneClock = true
     /// Workflow ids with events that nobody has read and that are gone. Something may have happened there unseen.
     private(set) var incompleteIDs: Set<String> = []
     /// Workflow ids that an operator has taken back to an earlier state. Their steps may happen again.

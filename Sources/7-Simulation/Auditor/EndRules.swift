@@ -21,7 +21,7 @@ extension Auditor {
         case "by parent close policy":
             return incompleteIDs.contains(run.start.parentWorkflowExecution?.workflowID ?? "")
                 || evidence.closedParents(of: run).contains {
-                    $0.policy == .terminate && $0.run.end?.time ?? 0 <= run.end?.time ?? 0
+                    $0.policy == .terminate && (!hasOneClock || $0.run.end?.time ?? 0 <= run.end?.time ?? 0)
                 }
         case "TerminateIfRunning WorkflowIdReusePolicy":
             return evidence.runs(of: id).contains { $0.beginsChain && $0.beginTime == run.end?.time }
@@ -32,7 +32,7 @@ extension Auditor {
     /// The id of a scheduled workflow ends with its nominal time, such as `T00:00:09Z`. No plan lasts for a day.
     func checkSchedulePauses(_ evidence: Evidence) {
         let day: Int64 = 86_400_000
-        for (prefix, begin, end) in schedulePauses {
+        for (prefix, begin, end) in schedulePauses where hasOneClock {
             for run in evidence.runs where run.workflowID.hasPrefix(prefix) && run.workflowID.hasSuffix("Z") {
                 let time =
                     run.workflowID.dropLast().suffix(8).split(separator: ":").reduce(0) { $0 * 60 + (Int64($1) ?? 0) }
@@ -46,7 +46,7 @@ extension Auditor {
 
     /// A reset may revive an ended action beside the next one, but no action may begin beside an open run.
     func checkSchedule(_ prefix: String, _ evidence: Evidence) {
-        guard !incompleteIDs.contains(where: { $0.hasPrefix(prefix) }) else { return }
+        guard hasOneClock, !incompleteIDs.contains(where: { $0.hasPrefix(prefix) }) else { return }
         let runs = evidence.runs.filter { $0.workflowID.hasPrefix(prefix) }
         let actions = runs.filter { $0.beginsChain && $0.tag == Self.scheduledTag }
         let chains = Set(actions.map(\.runID))

@@ -39,11 +39,13 @@ extension Auditor {
         ):
             let id = signal.workflowExecution?.workflowID ?? ""
             let wasOpen = evidence.runs(of: id).contains { $0.beginTime < sent && answered < $0.end?.time ?? .max }
-            return wasOpen && !incompleteIDs.contains(id)
+            return wasOpen && hasOneClock && !incompleteIDs.contains(id)
                 ? (.failuresHaveCauses, "fails a signal to the open \(id)") : nil
         case (.startChildWorkflowExecutionInitiatedEventAttributes(let child), .startChildWorkflowExecutionFailed):
             let id = child.workflowID
-            let wasTaken = evidence.runs(of: id).contains { $0.beginTime <= answered && sent <= $0.end?.time ?? .max }
+            let wasTaken = evidence.runs(of: id).contains {
+                !hasOneClock || $0.beginTime <= answered && sent <= $0.end?.time ?? .max
+            }
             return wasTaken || incompleteIDs.contains(id) ? nil : (.failuresHaveCauses, "finds the free id \(id) taken")
         default: return nil
         }
@@ -73,7 +75,7 @@ extension Auditor {
     /// - Parameter since: a time after which the limit has not changed, by the one clock of all these runs.
     package func checkLimit(_ limit: Int, of type: String, since: Int64, in stored: [Run]) {
         let runs = stored.filter { $0.type == type && $0.start.parentWorkflowExecution == nil }
-        guard !runs.contains(where: { revivedIDs.contains($0.workflowID) }) else { return }
+        guard hasOneClock, !runs.contains(where: { revivedIDs.contains($0.workflowID) }) else { return }
         for run in runs where run.beginsChain && run.beginTime > since {
             guard let time = run.firstTaskTime else { continue }
             let count = runs.count { $0.firstTaskTime ?? .max < time && time < $0.end?.time ?? .max }

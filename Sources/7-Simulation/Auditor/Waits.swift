@@ -40,7 +40,7 @@ extension Auditor {
         }
         return senders.flatMap { run in
             run.steps.compactMap { step in
-                guard step.end == nil, !run.isCopied(step.begin), let signal = step.signal,
+                guard hasOneClock, step.end == nil, !run.isCopied(step.begin), let signal = step.signal,
                     let id = signal.workflowExecution?.workflowID,
                     let receiver = evidence.runs(of: id).last, receiver.isOpen, receiver.beginTime < step.begin.time,
                     !incompleteIDs.contains(id), evidence.traces(of: Effect(.signal, signal.signalName)).isEmpty

@@ -79,6 +79,7 @@ extension Action {
             $0.lastingFaults.stop(GroupID(UInt64($1[0]) ?? 1), inOutage: $1[1] == "inOutage")
         },
         cluster("wrongClock", .lastingFaults, rarely: .once, [group, .word(["3600", "-3600", "18000"])]) { exam, step in
+            if exam.cluster.groups != nil { exam.outside.auditor.hasOneClock = false }
             exam.lastingFaults.bootWithWrongClock(GroupID(UInt64(step[0]) ?? 1), seconds: Int64(step[1]) ?? 0)
         },
         cluster("takeAddress", .lastingFaults, rarely: .once, if: { $0.nodeCount > 1 }) {

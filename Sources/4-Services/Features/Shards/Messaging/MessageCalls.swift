@@ -103,7 +103,9 @@ struct MessageCalls {
             return call.fail(.invalidArgument, "the partners cannot be read")
         }
         workflows.read(for: call) { engine in
-            guard let namespace = engine.namespaces[request.namespace] else { return call.failAsMoved() }
+            guard let namespace = engine.namespaces[request.namespace] else {
+                return call.failForUnknownNamespace(request.namespace)
+            }
             // A child may have yet to arrive.
             guard namespace.record.journal?.isUnfinished != true else { return call.respond(FindPartnersResponse()) }
             let chains = StoredChains(

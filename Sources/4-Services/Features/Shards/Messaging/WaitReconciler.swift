@@ -73,6 +73,12 @@ final class WaitReconciler: GroupService {
                         commands[place.run].partners[place.partner] = partner
                     }
                 }
+                if case .failure(let status) = result, status.code == .notFound {
+                    // The namespace is gone, and its workflows with it.
+                    for place in asked where !commands[place.run].partners[place.partner].requestID.isEmpty {
+                        commands[place.run].partners[place.partner].fate = .gone
+                    }
+                }
                 done(true)
             }
         } completion: { [self] _ in
@@ -87,15 +93,18 @@ final class WaitReconciler: GroupService {
 
     /// All of Temporal's SDKs name the workflow that runs an operation in its token: `{"t":1,"ns":…,"wid":…}` in base64url.
     private func handler(of operation: PendingOperation) -> (namespace: String, partner: Partner)? {
-        guard
-            case .worker(let worker)? = workflows.engine.endpoints[id: operation.scheduled.endpointID]?.spec?.target?
-                .variant,
-            let json = Base64.decode(eitherAlphabet: Array(operation.token.utf8)),
+        guard let json = Base64.decode(eitherAlphabet: Array(operation.token.utf8)),
             case let token = JSONReader(json[...], depthMax: 4),
-            token.member("ns") == worker.namespace, let id = token.member("wid")
+            let namespace = token.member("ns"), let id = token.member("wid")
         else { return nil }
+        if let target = workflows.engine.endpoints[id: operation.scheduled.endpointID]?.spec?.target?.variant {
+            guard case .worker(let worker) = target, worker.namespace == namespace else { return nil }
+        } else if workflows.engine.rewoundIndex == 0, workflows.group.membership.expelledNodeIDs.isEmpty {
+            // Nothing was lost, and the deleted endpoint may have led to another cluster.
+            return nil
+        }
         return (
-            worker.namespace,
+            namespace,
             Partner(eventID: operation.scheduledEventID, workflowID: id, requestID: operation.scheduled.requestID)
         )
     }

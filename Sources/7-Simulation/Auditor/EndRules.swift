@@ -21,12 +21,18 @@ extension Auditor {
         case "by parent close policy":
             return incompleteIDs.contains(run.start.parentWorkflowExecution?.workflowID ?? "")
                 || evidence.closedParents(of: run).contains {
-                    $0.policy == .terminate && (!hasOneClock || $0.run.end?.time ?? 0 <= run.end?.time ?? 0)
+                    ($0.policy == .terminate || $0.policy == .requestCancel && isUnrecorded(run, in: $0.run))
+                        && (!hasOneClock || $0.run.end?.time ?? 0 <= run.end?.time ?? 0)
                 }
         case "TerminateIfRunning WorkflowIdReusePolicy":
             return evidence.runs(of: id).contains { $0.beginsChain && $0.beginTime == run.end?.time }
         default: return terminatingSchedules.contains(where: id.hasPrefix)
         }
+    }
+
+    /// No task of such a child could handle a cancellation.
+    private func isUnrecorded(_ child: Run, in parent: Run) -> Bool {
+        !child.hasHadTask && !parent.steps.contains { $0.childRunID == child.start.firstExecutionRunID }
     }
 
     /// The id of a scheduled workflow ends with its nominal time, such as `T00:00:09Z`. No plan lasts for a day.

@@ -106,6 +106,11 @@ final class MessageChecker {
         switch event.attributes {
         case .childWorkflowExecutionStartedEventAttributes(let start)?:
             require(.childBegan(parent: name(run.state.runID), eventID: start.initiatedEventID), before: run)
+        case .startChildWorkflowExecutionFailedEventAttributes(let failed)?:
+            guard facts[.childBegan(parent: name(run.state.runID), eventID: failed.initiatedEventID)] != nil else {
+                return
+            }
+            checker.fail(Self.onceRule, "the start of the child \(failed.workflowID) both succeeds and fails")
         case .childWorkflowExecutionCompletedEventAttributes(let end)?:
             require(.ended(run: name(end.workflowExecution?.runID)), before: run)
         case .childWorkflowExecutionTimedOutEventAttributes(let end)?:

@@ -42,6 +42,9 @@ final class MessageChecker {
     /// Hears that a message has acted in another group, before the answer leaves.
     var onCrossing: (_ sender: GroupID, _ receiver: GroupID) -> Void = { _, _ in }
 
+    /// Of the message that `onCrossing` reports.
+    private(set) var isSignal = false
+
     init(_ checker: InvariantChecker) { self.checker = checker }
 
     func observe(_ changed: [Execution], in group: GroupID, index: LogIndex, milliseconds: Int64) {
@@ -150,6 +153,7 @@ final class MessageChecker {
                 "\(run.request.workflowID) changes \(milliseconds - now.milliseconds) ms before group \(group) has \(cause)"
             )
         }
+        if case .sent = cause { isSignal = true } else { isSignal = false }
         if isArrival { onCrossing(group, now.group) }
     }
 }

@@ -112,11 +112,11 @@ private struct Stage {
         groups.addSpares(1)
         var hasCrashed = false
         groups.onCrossing = { sender, _ in
-            guard sender != .firstWorkflows, !hasCrashed else { return }
+            guard sender != .firstWorkflows, !hasCrashed, simulation.checker.groups.messages.isSignal else { return }
             hasCrashed = true
             crashLeader(of: sender, for: .seconds(25))
         }
-        groups.wait(for: "a message to the home") { hasCrashed }
+        groups.wait(for: "a signal to the home") { hasCrashed }
         groups.halve(.firstWorkflows)
         groups.settle()
         awaitFamilies(1)

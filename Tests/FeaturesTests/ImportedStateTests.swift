@@ -113,7 +113,7 @@ extension ExecutionState {
             ["chain", request.cronSchedule, request.retryPolicy?.filled, lastCompletionResult, resetRunID],
             ["lists", request.memo?.encoded() ?? [], request.searchAttributes?.encoded() ?? [], externalPayloadCount],
             ["task", previousStartedEventID, request.taskTimeoutMilliseconds, isCancelRequested, pauses],
-            ["family", parent?.execution, parent?.initiatedEventID, root, children],
+            ["family", parent?.execution, parent?.initiatedEventID, root, children.map(\.recorded)],
             ["messages", isRunning ? messages.map(\.initiatedEventID).filter { $0 > 0 } : []],
             ["requests", Array(signalRequestIDs.dropFirst(Int(inheritedSignalCount))), attachedRequests],
             ["updates", recordedUpdates.map { ($0.updateID, $0.acceptedEventID, $0.completedEventID) }],
@@ -121,5 +121,14 @@ extension ExecutionState {
             ["timers", timers], ["activities", attempts],
         ]
         return groups.map { "\($0.map { $0 ?? "-" })" }
+    }
+}
+
+extension PendingChild {
+    /// No event has the findings of the reconciler, which makes them again after an import.
+    fileprivate var recorded: Self {
+        var child = self
+        (child.isLost, child.isReminded) = (false, false)
+        return child
     }
 }

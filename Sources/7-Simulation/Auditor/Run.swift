@@ -97,7 +97,7 @@ package struct Run {
     package var name: String { "run \(runID) of \(workflowID)" }
     /// The first word of its input says which call, parent or schedule has begun its chain.
     var tag: String { Self.tag(inInput: start.input) }
-    var type: String { start.workflowType?.name ?? "" }
+    package var type: String { start.workflowType?.name ?? "" }
     var beginsChain: Bool { origin == nil && start.continuedExecutionRunID.isEmpty }
     var beginTime: Int64 { origin?.time ?? events.first?.time ?? 0 }
     package var isOpen: Bool { end == nil }

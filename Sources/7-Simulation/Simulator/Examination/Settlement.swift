@@ -66,7 +66,7 @@ final class Settlement {
                 if lengths == previous, !clients.auditor.hasAcknowledgedCalls(since: begin),
                     waits.allSatisfy(isOverdue), !runs.contains(where: { $0.isOpen && $0.isPaused })
                 {
-                    await report(waits)
+                    await report(waits, among: runs)
                     return runs
                 }
                 previous = lengths
@@ -145,7 +145,7 @@ final class Settlement {
         return runs
     }
 
-    private func report(_ waits: [Wait]) async {
+    private func report(_ waits: [Wait], among runs: [Run]) async {
         for wait in waits {
             let request = GetWaitsRequest(namespace: defaultNamespace, runIDs: [wait.runID])
             let shown = try? await caller.send(request).get().waits.first
@@ -157,8 +157,17 @@ final class Settlement {
             }
             // A task that has failed often while its endpoint was gone has a timeout of minutes.
             if has("renewing"), let shown, shown.isStuck, shown.summary.contains("\"work\" not found") { continue }
+            let rivals = shown?.reason == .limit ? await describeLimit(of: wait, among: runs) : ""
             clients.auditor.report(
-                wait.rule, of: wait.workflowID, "\(wait), and the status is '\(shown?.summary ?? "")'")
+                wait.rule, of: wait.workflowID, "\(wait), and the status is '\(shown?.summary ?? "")'\(rivals)")
         }
+    }
+
+    /// The report shows the last events of each run that a finding names.
+    private func describeLimit(of wait: Wait, among runs: [Run]) async -> String {
+        let type = runs.first { $0.runID == wait.runID }?.type
+        let limit = try? await caller.send(ListLimitsRequest()).get().limits.first { $0.limit.type == type }
+        let open = runs.filter { $0.isOpen && $0.type == type }.map { "run \($0.runID) of \($0.workflowID)" }
+        return ". Open: \(open.joined(separator: ", ")). \(limit.map { "\($0)" } ?? "")"
     }
 }

@@ -20,6 +20,7 @@ extension Action {
             let fault = Fault(
                 kind: kind, at: 0, duration: .milliseconds(UInt64(step[2]) ?? 1), choice: exam.choice(step))
             cluster.statistics.faults += 1
+            if kind == .clockJump, cluster.groups != nil { exam.outside.auditor.hasOneClock = false }
             cluster.inflict(fault, on: step[1] == "leader" ? exam.anyLeader(step) : nil)
         },
         cluster(

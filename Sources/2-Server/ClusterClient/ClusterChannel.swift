@@ -156,7 +156,19 @@ public final class ClusterChannel {
             }
             call.lastFailure = failure.status
             record(failure, of: peer, since: now, call)
-            if isRepeated(call, after: failure) { attempt(call) } else { call.end(conclude) }
+            if isRepeated(call, after: failure) {
+                if call.kind == .write, failure.wasSent, failure.status.code != .resourceExhausted {
+                    call.mayHaveActed = true
+                }
+                return attempt(call)
+            }
+            guard call.mayHaveActed, [.alreadyExists, .notFound].contains(failure.status.code) else {
+                return call.end(conclude)
+            }
+            // Some of Temporal's requests have no id, so the cluster takes their repetition for another call.
+            var status = failure.status
+            status.message += " (an interrupted attempt of this same call may have caused that)"
+            call.end(status)
         }
     }
 
@@ -311,6 +323,7 @@ private final class PendingCall {
     var retriesUntil: Nanoseconds
     var tried: Set<HostPort> = []
     var pauseCount: UInt64 = 0
+    var mayHaveActed = false
     var lastFailure: GRPCStatus?
     /// Sends it to a peer; tells how the attempt ended, and how the whole call ends if that is the end.
     var send: (HostPort, Nanoseconds?, @escaping (AttemptFailure?, _ conclude: () -> Void) -> Void) -> ClientCall? = {

@@ -43,6 +43,10 @@ struct BackupWriter {
         if !force, access(out, F_OK) == 0 {
             throw ClientFailure("\(out) exists\n  • Choose another name, or replace it with --force.")
         }
+        // A cluster that has shrunk to one group keeps replacing its former backup.
+        if group == nil, BackupManifest.exists(in: out, disk: client.environment.disk) {
+            return try await GroupBackups(self).write()
+        }
         if try await !withNodes(write(from:)) { try await GroupBackups(self).write() }
     }
 

@@ -340,3 +340,30 @@ final class SharedLimitTests: ClusterOfShards {
         }
     }
 }
+
+final class SharedLimitBacklogTests: ClusterOfShards {
+    override var limits: Limits {
+        var limits = super.limits
+        limits.node.queuedTaskCountPerQueueMax = 1
+        return limits
+    }
+
+    func testARunThatOnlyTheStoreHasGetsASlotAfterThoseBeforeItHaveEnded() throws {
+        let groups = try spread()
+        try call(SetLimitRequest(limit: .init(type: "order", count: 1), namespace: namespace))
+        let ids = try [
+            id("holder", ownedBy: groups[0]), id("first", ownedBy: groups[1]), id("stored", ownedBy: groups[1]),
+        ]
+        for id in ids {
+            try start(id)
+            letTimePass(.seconds(2))
+        }
+        for id in [ids[1], ids[0]] {
+            try call(
+                Temporal.TerminateWorkflowExecutionRequest(
+                    namespace: namespace, workflowExecution: .init(workflowID: id)))
+            letTimePass(.seconds(2))
+        }
+        XCTAssertEqual(try pollTask().workflowExecution?.workflowID, ids[2])
+    }
+}

@@ -251,7 +251,10 @@ package final class TaskDispatcher {
     /// Takes a task out of its queue that waits no more. Effects come late: it may wait again by now.
     func withdraw(_ task: QueuedTask) {
         guard !entries.isEmpty, entries[task] != nil, !injectedBugs.contains(.keepsDeadTasks) else { return }
-        if task.run.flatMap(engine.run)?.waitingTask(task) == nil { remove(task) }
+        guard task.run.flatMap(engine.run)?.waitingTask(task) == nil else { return }
+        // The tasks behind it may be only in the store, and a shard asks for slots only for those in memory.
+        if let queue = entries[task]?.queue, queue.hasUnread { watched.insert(queue.key) }
+        remove(task)
     }
 
     func remove(_ task: QueuedTask, hasLeft: Bool = false) {

@@ -127,16 +127,21 @@ extension ActivityPart {
     }
 
     /// Issues a new token for an attempt that never reached its worker. The old token is void from now on.
-    func reclaim(_ token: TaskToken, _ change: borrowing Change) throws(ExecutionRejection) -> TaskToken {
+    func reclaim(_ token: TaskToken, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let (entry, now, check) = (change.index, change.now, run.makeTokenCheck(change))
         let index = try attemptIndex(ActivityTarget(token: token), change.rules)
+        if change.rules.withholdsReclaimedAttempts,
+            self[index].cancelRequestedEventID > 0 || self[index].pause != nil || run.isPaused
+        {
+            return try takeBack(token, &change)
+        }
         reached("a poll reclaims an activity whose answer was lost")
         modify(index) {
             ($0.startedIndex, $0.startedMilliseconds, $0.heartbeatMilliseconds, $0.tokenCheck) = (
                 entry, now, now, check
             )
         }
-        return run.token(of: self[index])
+        return .task(run.token(of: self[index]))
     }
 
     /// The index of the activity whose attempt has this token.

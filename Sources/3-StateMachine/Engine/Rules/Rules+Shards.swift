@@ -14,4 +14,7 @@ extension Rules {
 
     /// A change of a schedule's times keeps all overdue actions, or is refused. Before: it dropped those beyond 256.
     package var keepsOverdueActions: Bool { isLevel9 }
+
+    /// An attempt whose answer was lost obeys a cancellation or a pause that has come meanwhile. Before: its poll got it again.
+    var withholdsReclaimedAttempts: Bool { isLevel9 }
 }

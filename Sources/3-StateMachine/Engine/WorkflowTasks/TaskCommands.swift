@@ -27,7 +27,7 @@ extension ExecutionCommand.ReclaimTask: AnyLevelCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.handOuts.handOut(engine.task(token.run), requestID, &change) {
             run, change throws(ExecutionRejection) in
-            try run.workflowTask.reclaim(token, change)
+            try run.workflowTask.reclaim(token, &change)
         }
     }
 }

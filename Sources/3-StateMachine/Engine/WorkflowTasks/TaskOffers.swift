@@ -122,8 +122,8 @@ extension TaskOffer {
 
 extension WorkflowTaskPart {
     /// The poll that the task belongs to gets it under a new token.
-    func reclaim(_ token: TaskToken, _ change: borrowing Change) throws(ExecutionRejection) -> ExecutionResult {
-        guard var task = try? startedTask(token) else { return .task(try run.activities.reclaim(token, change)) }
+    func reclaim(_ token: TaskToken, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        guard var task = try? startedTask(token) else { return try run.activities.reclaim(token, &change) }
         reached("a poll reclaims a workflow task whose answer was lost")
         (task.startedIndex, task.startedMilliseconds, task.tokenCheck) = (
             change.index, change.now, run.makeTokenCheck(change)

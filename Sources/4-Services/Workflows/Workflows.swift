@@ -23,6 +23,7 @@ package final class Workflows: GroupService {
     /// For workflows that clients start without one. Only the test server sets it.
     package var defaultExecutionTimeout: Temporal.Duration?
     package let dispatcher: TaskDispatcher
+    private var timeGaps = TimeGaps()
     let registry: WorkflowRegistry
     let ownership: RunOwnership
     private let deadlines: RunDeadlines
@@ -166,6 +167,8 @@ package final class Workflows: GroupService {
         }
     }
 
+    package var followsTimeGap: Bool { engine.rules.remembersUpdates && timeGaps.follow(group) }
+
     /// Gives `completion` nil when no leader answers within `node.surveyMilliseconds`.
     package func askForPollers(detailing namespace: String = "", completion: @escaping (GetPollersResponse?) -> Void) {
         guard group.leader != .none, let router else { return completion(nil) }
@@ -242,6 +245,7 @@ package final class Workflows: GroupService {
 
     package func reconcile(now: Nanoseconds) {
         ownership.reconcile(now: now)
+        timeGaps.follow(group)
         for job in jobs { job.reconcile(now: now) }
     }
 

@@ -6354,7 +6354,7 @@ const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor =
   (ProtobufCMessageInit) raftoral__engine__task_offer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__start_execution__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__engine__start_execution__field_descriptors[10] =
 {
   {
     "run_id",
@@ -6464,8 +6464,21 @@ static const ProtobufCFieldDescriptor raftoral__engine__start_execution__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "follows_time_gap",
+    320,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartExecution, follows_time_gap),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__start_execution__field_indices_by_name[] = {
+  9,   /* field[9] = follows_time_gap */
   5,   /* field[5] = former */
   6,   /* field[6] = function */
   8,   /* field[8] = inherited */
@@ -6476,12 +6489,13 @@ static const unsigned raftoral__engine__start_execution__field_indices_by_name[]
   2,   /* field[2] = signal */
   3,   /* field[3] = update */
 };
-static const ProtobufCIntRange raftoral__engine__start_execution__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__engine__start_execution__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 100, 7 },
   { 310, 8 },
-  { 0, 9 }
+  { 320, 9 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__start_execution__descriptor =
 {
@@ -6491,10 +6505,10 @@ const ProtobufCMessageDescriptor raftoral__engine__start_execution__descriptor =
   "Raftoral__Engine__StartExecution",
   "raftoral.engine",
   sizeof(Raftoral__Engine__StartExecution),
-  9,
+  10,
   raftoral__engine__start_execution__field_descriptors,
   raftoral__engine__start_execution__field_indices_by_name,
-  3,  raftoral__engine__start_execution__number_ranges,
+  4,  raftoral__engine__start_execution__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__start_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -11016,7 +11030,7 @@ const ProtobufCMessageDescriptor raftoral__engine__earlier_update__descriptor =
   (ProtobufCMessageInit) raftoral__engine__earlier_update__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__update_execution__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__engine__update_execution__field_descriptors[2] =
 {
   {
     "request",
@@ -11030,14 +11044,27 @@ static const ProtobufCFieldDescriptor raftoral__engine__update_execution__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "follows_time_gap",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__UpdateExecution, follows_time_gap),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__update_execution__field_indices_by_name[] = {
+  1,   /* field[1] = follows_time_gap */
   0,   /* field[0] = request */
 };
 static const ProtobufCIntRange raftoral__engine__update_execution__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__update_execution__descriptor =
 {
@@ -11047,7 +11074,7 @@ const ProtobufCMessageDescriptor raftoral__engine__update_execution__descriptor 
   "Raftoral__Engine__UpdateExecution",
   "raftoral.engine",
   sizeof(Raftoral__Engine__UpdateExecution),
-  1,
+  2,
   raftoral__engine__update_execution__field_descriptors,
   raftoral__engine__update_execution__field_indices_by_name,
   1,  raftoral__engine__update_execution__number_ranges,

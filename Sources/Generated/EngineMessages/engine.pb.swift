@@ -702,7 +702,8 @@ extension ExecutionCommand {
             @usableFromInline var function: Optional<FunctionState>
             @usableFromInline var inherited: Optional<RunVersioning>
             @usableFromInline var outcome: Optional<ScheduleOutcome>
-            init(runID: String, request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest?, update: Temporal.UpdateWorkflowExecutionRequest?, parent: ParentExecution?, former: FormerRun?, function: FunctionState?, inherited: RunVersioning?, outcome: ScheduleOutcome?) {
+            @usableFromInline var followsTimeGap: Bool
+            init(runID: String, request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest?, update: Temporal.UpdateWorkflowExecutionRequest?, parent: ParentExecution?, former: FormerRun?, function: FunctionState?, inherited: RunVersioning?, outcome: ScheduleOutcome?, followsTimeGap: Bool) {
                 self.runID = runID
                 self.request = request
                 self.signal = signal
@@ -712,6 +713,7 @@ extension ExecutionCommand {
                 self.function = function
                 self.inherited = inherited
                 self.outcome = outcome
+                self.followsTimeGap = followsTimeGap
             }
         }
 
@@ -759,13 +761,18 @@ extension ExecutionCommand {
             _read { yield _fields.outcome }
             _modify { _own(); yield &_fields.outcome }
         }
+        /// From protocol level 9 on: an update is recognized whatever its age.
+        @inlinable public var followsTimeGap: Bool {
+            _read { yield _fields.followsTimeGap }
+            _modify { _own(); yield &_fields.followsTimeGap }
+        }
 
-        public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil) {
-            _fields = Fields(runID: runID, request: request, signal: signal, update: update, parent: parent, former: former, function: function, inherited: inherited, outcome: outcome)
+        public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil, followsTimeGap: Bool = false) {
+            _fields = Fields(runID: runID, request: request, signal: signal, update: update, parent: parent, former: former, function: function, inherited: inherited, outcome: outcome, followsTimeGap: followsTimeGap)
         }
 
         @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(runID: _fields.runID, request: _fields.request, signal: _fields.signal, update: _fields.update, parent: _fields.parent, former: _fields.former, function: _fields.function, inherited: _fields.inherited, outcome: _fields.outcome) }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(runID: _fields.runID, request: _fields.request, signal: _fields.signal, update: _fields.update, parent: _fields.parent, former: _fields.former, function: _fields.function, inherited: _fields.inherited, outcome: _fields.outcome, followsTimeGap: _fields.followsTimeGap) }
         public static func == (one: Self, other: Self) -> Bool { FieldWriter.encode { one.write(to: &$0) } == FieldWriter.encode { other.write(to: &$0) } }
     }
 }
@@ -784,11 +791,13 @@ extension ExecutionCommand.Start: ProtobufMapped {
             former: try FieldReader.message(raw.pointee.former),
             function: try FieldReader.message(raw.pointee.function),
             inherited: try FieldReader.message(raw.pointee.inherited),
-            outcome: try FieldReader.message(raw.pointee.outcome))
+            outcome: try FieldReader.message(raw.pointee.outcome),
+            followsTimeGap: raw.pointee.follows_time_gap != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.followsTimeGap { writer.varint(320, self.followsTimeGap ? 1 : 0) }
         if let value = self.inherited { do { let mark = writer.count; value.write(to: &writer); writer.header(310, since: mark) } }
         if let value = self.outcome { do { let mark = writer.count; value.write(to: &writer); writer.header(100, since: mark) } }
         if let value = self.function { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
@@ -3090,9 +3099,12 @@ extension EarlierUpdate: ProtobufMessage {
 extension ExecutionCommand {
     public struct Update: Equatable, Sendable {
         public var request: Temporal.UpdateWorkflowExecutionRequest
+        /// From protocol level 9 on: an update is recognized whatever its age.
+        public var followsTimeGap: Bool
 
-        public init(request: Temporal.UpdateWorkflowExecutionRequest) {
+        public init(request: Temporal.UpdateWorkflowExecutionRequest, followsTimeGap: Bool = false) {
             self.request = request
+            self.followsTimeGap = followsTimeGap
         }
     }
 }
@@ -3103,11 +3115,13 @@ extension ExecutionCommand.Update: ProtobufMapped {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            request: try FieldReader.messageOrBlank(raw.pointee.request))
+            request: try FieldReader.messageOrBlank(raw.pointee.request),
+            followsTimeGap: raw.pointee.follows_time_gap != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.followsTimeGap { writer.varint(2, self.followsTimeGap ? 1 : 0) }
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }

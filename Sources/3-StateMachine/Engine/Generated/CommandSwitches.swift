@@ -701,8 +701,8 @@ extension ExecutionCommand {
         case .closeGroup(let command): try command.apply(in: engine, &change)
         }
     }
-    @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil) -> Self {
-        .start(.init(runID: runID, request: request, signal: signal, update: update, parent: parent, former: former, function: function, inherited: inherited, outcome: outcome))
+    @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil, followsTimeGap: Bool = false) -> Self {
+        .start(.init(runID: runID, request: request, signal: signal, update: update, parent: parent, former: former, function: function, inherited: inherited, outcome: outcome, followsTimeGap: followsTimeGap))
     }
     @inlinable package static func signal(request: Temporal.SignalWorkflowExecutionRequest) -> Self {
         .signal(.init(request: request))
@@ -743,8 +743,8 @@ extension ExecutionCommand {
     @inlinable package static func searchAttributes(added: [String: Temporal.IndexedValueType] = [:], removed: [String] = []) -> Self {
         .searchAttributes(.init(added: added, removed: removed))
     }
-    @inlinable package static func update(request: Temporal.UpdateWorkflowExecutionRequest) -> Self {
-        .update(.init(request: request))
+    @inlinable package static func update(request: Temporal.UpdateWorkflowExecutionRequest, followsTimeGap: Bool = false) -> Self {
+        .update(.init(request: request, followsTimeGap: followsTimeGap))
     }
     @inlinable package static func reset(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = [], pieceByteCount: UInt64 = 0, nextRunID: String = "", lastChildRuns: [String: String] = [:], repair: Repair? = nil) -> Self {
         .reset(.init(runID: runID, request: request, forgotten: forgotten, pieceByteCount: pieceByteCount, nextRunID: nextRunID, lastChildRuns: lastChildRuns, repair: repair))

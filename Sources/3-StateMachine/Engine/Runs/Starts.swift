@@ -33,7 +33,7 @@ package struct RunStarts {
                 return .started(last.id.index, runID: last.state.runID, isNew: false)
             }
             if let updateID = start.update?.request?.meta?.updateID, !change.injectedBugs.forgetsInterruptedUpdates,
-                let taker = last.updates.endedRun(thatTook: updateID, change)
+                let taker = last.updates.endedRun(thatTook: updateID, ofAnyAge: start.followsTimeGap, change)
             {
                 return .updating(taker)
             }

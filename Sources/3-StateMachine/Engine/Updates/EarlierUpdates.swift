@@ -6,9 +6,12 @@ import RaftoralEngineMessages
 // next run once the caller has its answer, which `ForgetUpdate` reports.
 extension UpdatePart {
     /// How long the later runs of a workflow recognize an update, after it was last sent or has completed.
-    static let rememberedUpdateMillisecondsMax: Int64 = 600_000
+    package static let rememberedUpdateMillisecondsMax: Int64 = 600_000
     /// Updates of earlier runs that a run recognizes. The oldest is dropped first.
     static let earlierUpdateCountMax = 2_000
+
+    /// Older updates of earlier runs that a run keeps, because a wrong clock or an outage may have aged them.
+    static let agedUpdateCountMax = 64
 
     func expectRepetition(at index: Int, _ change: borrowing Change) {
         if change.rules.remembersUpdates { run.state.updates[index].askedMilliseconds = change.now }
@@ -19,23 +22,25 @@ extension UpdatePart {
     }
 
     /// Returns nil unless this run or an earlier one has accepted the update and has ended, and its caller may not know that.
-    func endedRun(thatTook updateID: String, _ change: borrowing Change) -> LogIndex? {
+    func endedRun(thatTook updateID: String, ofAnyAge: Bool, _ change: borrowing Change) -> LogIndex? {
         guard !run.isRunning || !run.state.earlierUpdates.isEmpty else { return nil }
+        let now = ofAnyAge ? 0 : change.now
         if let index = updateIndex(of: updateID, change.rules) {
-            return !run.isRunning && remembered(all[index])?.isRecent(at: change.now) == true ? run.id.index : nil
+            return !run.isRunning && remembered(all[index])?.isRecent(at: now) == true ? run.id.index : nil
         }
         let fingerprint = Self.fingerprint(of: updateID)
         guard let earlier = run.state.earlierUpdates.last(where: { $0.fingerprint == fingerprint }),
-            earlier.isRecent(at: change.now)
+            earlier.isRecent(at: now)
         else { return nil }
         reached("a repeated update finds the earlier run that has taken it")
         return earlier.run
     }
 
     func pass(toNextRun next: inout ExecutionState, _ change: borrowing Change) {
-        let recent = (run.state.earlierUpdates + all.compactMap(remembered)).filter { [now = change.now] in
-            $0.isRecent(at: now)
-        }
+        let known = run.state.earlierUpdates + all.compactMap(remembered)
+        let recent =
+            known.dropLast(Self.agedUpdateCountMax).filter { [now = change.now] in $0.isRecent(at: now) }
+            + known.suffix(Self.agedUpdateCountMax)
         next.earlierUpdates = recent.suffix(Self.earlierUpdateCountMax)
     }
 

@@ -462,7 +462,9 @@ extension ExecutionCommand.Update: AnyLevelCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let updateID = request.request?.meta?.updateID ?? ""
-        if let taker = try engine.find(request.workflowExecution).updates.endedRun(thatTook: updateID, change) {
+        if let taker = try engine.find(request.workflowExecution).updates.endedRun(
+            thatTook: updateID, ofAnyAge: followsTimeGap, change)
+        {
             return .updating(taker)
         }
         let run = try engine.find(request.workflowExecution, chain: request.firstExecutionRunID)

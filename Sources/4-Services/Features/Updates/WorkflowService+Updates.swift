@@ -38,7 +38,11 @@ extension WorkflowService {
         {
             return find(previous, beside: run, call) { send(update, to: $0, call) }
         }
-        propose(.update(request: .init(workflowExecution: run.execution, request: update)), to: run, call) {
+        propose(
+            .update(
+                request: .init(workflowExecution: run.execution, request: update),
+                followsTimeGap: workflows.followsTimeGap), to: run, call
+        ) {
             send(update, to: $0, call)
         } applied: { result in
             guard case .updating(let taker) = result else { return call.fail(CommandError.unreadable) }

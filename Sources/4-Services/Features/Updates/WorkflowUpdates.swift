@@ -72,7 +72,9 @@ struct UpdateCalls: NamespaceService {
         _ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest, by end: Nanoseconds?,
         _ response: @escaping StageAnswer
     ) {
-        dispatcher.propose(.update(request: request), in: namespace, by: call.principal) { result in
+        dispatcher.propose(
+            .update(request: request, followsTimeGap: workflows.followsTimeGap), in: namespace, by: call.principal
+        ) { result in
             guard let result = call.succeeded(result), case .updating(let run) = result else { return }
             awaitUpdate(request.updateID, of: run, until: request.wantedStage, by: end, call, response) {
                 update(call, request, by: end, response)
@@ -214,7 +216,8 @@ struct UpdateCalls: NamespaceService {
         _ call: any ServiceCall, _ start: Temporal.StartWorkflowExecutionRequest,
         _ update: Temporal.UpdateWorkflowExecutionRequest, by end: Nanoseconds
     ) {
-        let command = ExecutionCommand.Start(runID: node.makeRunID(), request: start, update: update)
+        let command = ExecutionCommand.Start(
+            runID: node.makeRunID(), request: start, update: update, followsTimeGap: workflows.followsTimeGap)
         starts.begin(command, for: JointOperation.start.of(call)) { result in
             if case .success(.refused(let rejection)) = result {
                 switch rejection {

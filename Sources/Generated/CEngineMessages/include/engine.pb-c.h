@@ -698,10 +698,14 @@ struct  Raftoral__Engine__StartExecution
    * of the earlier runs of its schedule
    */
   Raftoral__Engine__ScheduleOutcome *outcome;
+  /*
+   * from protocol level 9 on: an update is recognized whatever its age
+   */
+  protobuf_c_boolean follows_time_gap;
 };
 #define RAFTORAL__ENGINE__START_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_execution__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL }
+    , (char *)protobuf_c_empty_string, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 0 }
 
 
 /*
@@ -1983,10 +1987,14 @@ struct  Raftoral__Engine__UpdateExecution
 {
   ProtobufCMessage base;
   Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest *request;
+  /*
+   * from protocol level 9 on: an update is recognized whatever its age
+   */
+  protobuf_c_boolean follows_time_gap;
 };
 #define RAFTORAL__ENGINE__UPDATE_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__update_execution__descriptor) \
-    , NULL }
+    , NULL, 0 }
 
 
 struct  Raftoral__Engine__ResetExecution__LastChildRunsEntry

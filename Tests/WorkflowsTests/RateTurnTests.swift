@@ -45,7 +45,8 @@ final class RateTurnTests: XCTestCase {
         XCTAssertEqual(turns.start(of: nil, perSecond: 2, taskCount: 1, now: 0), .max)
         XCTAssertNotNil(turns.wishes(of: queue, now: 0))
         turns.take(nil, now: 0)
-        XCTAssertEqual(start(turns, at: 1), 0)
+        XCTAssertEqual(start(turns, at: 1), .milliseconds(500))
+        XCTAssertEqual(turns.start(of: nil, perSecond: 2, taskCount: 1, rank: 2, now: 1), .milliseconds(1_500))
         XCTAssertEqual(start(turns, at: .seconds(1)), .max)
     }
 

@@ -52,6 +52,8 @@ extension TaskQueue {
         }
         let turns = rates.turns ?? RateTurns()
         rates.turns = turns
-        return turns.start(of: lane?.key, perSecond: rate, taskCount: lane?.taskCount ?? taskCount, now: now)
+        return turns.start(
+            of: lane?.key, perSecond: rate, taskCount: lane?.taskCount ?? taskCount,
+            rank: Double(range.first) / 0x1p64 / range.fraction, now: now)
     }
 }

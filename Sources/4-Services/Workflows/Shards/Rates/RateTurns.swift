@@ -22,12 +22,15 @@ final class RateTurns {
     private var turns: [Key: Turn] = [:]
     private var unasked: [Key] = []
     private var isAsking = false
+    private var aloneSince: Nanoseconds = 0
     /// The home does not answer. The shard then uses the share of its range, and asks again from this time on.
     private(set) var aloneUntil: Nanoseconds?
 
     /// When the next task may leave. Without a turn it notes a wish, and returns `.max`.
-    func start(of key: Key, perSecond: Double, taskCount: Int, now: Nanoseconds) -> Nanoseconds {
-        guard aloneUntil == nil else { return 0 }
+    /// - Parameter rank: how many shards of this size come before this one.
+    func start(of key: Key, perSecond: Double, taskCount: Int, rank: Double = 0, now: Nanoseconds) -> Nanoseconds {
+        // A turn may just have begun elsewhere, and all shards lose the home at the same moment.
+        guard aloneUntil == nil else { return aloneSince + Nanoseconds(min((rank + 1) * 1e9 / perSecond, 1e18)) }
         let interval = Nanoseconds(min(1e9 / perSecond, 1e18))
         if let turn = turns[key], !hasLapsed(turn, now: now),
             turn.start <= now || turn.start == .max || turn.wish.intervalNanoseconds <= interval
@@ -67,6 +70,7 @@ final class RateTurns {
 
     /// - Parameter delays: one for each wish; nil if the call has failed.
     func take(_ delays: [Nanoseconds]?, now: Nanoseconds) {
+        if aloneUntil == nil { aloneSince = now }
         (isAsking, aloneUntil) = (false, delays == nil ? now + Self.lifetime : nil)
         guard let delays else {
             (turns, unasked) = ([:], [])

@@ -1,3 +1,4 @@
+import RaftoralTelemetry
 import RaftoralBase
 import RaftoralMessages
 import RaftoralOperatorMessages
@@ -168,6 +169,10 @@ final class ShardListTests: ClusterOfShards {
         XCTAssertEqual(found.problems.filter { $0.reason == .deadlock }.map(\.runID), parents)
         let waits = try call(GetWaitsRequest(namespace: namespace, runIDs: parents)).waits
         XCTAssertEqual(waits.flatMap(\.stuckChildren).map(\.workflowID), children)
+        letTimePass(.seconds(12))
+        var exposition = Exposition()
+        try leader().node?.cluster.collect(into: &exposition)
+        XCTAssertTrue(exposition.text.contains(#"raftoral_problems{namespace="shop",type="A",reason="Deadlock"} 1"#))
     }
 
     func testAnExportSendsACutRunAgainFromTheHalfThatHasIt() throws {

@@ -156,6 +156,22 @@ final class SharedLimitTests: ClusterOfShards {
         try expect(running: 301, waiting: 297)
     }
 
+    func testAWorkerThatAnotherShardKeepsBusyIsNotMissed() throws {
+        let groups = try spread()
+        try schedule(keys: ["long"], in: groups[0])
+        let task = try pollActivity()
+        try schedule(keys: ["next"], in: groups[1])
+        func problems() throws -> [WaitReason] {
+            try call(ListQueuesRequest(namespace: namespace)).queues.map(\.problem).filter(\.isStuck)
+        }
+        letTimePass(.seconds(150))
+        XCTAssertEqual(try problems(), [.backlog])
+        try call(Temporal.RespondActivityTaskCompletedRequest(taskToken: task.taskToken, namespace: namespace))
+        try complete(pollTask())
+        letTimePass(.seconds(25))
+        XCTAssertEqual(try problems(), [.noWorker])
+    }
+
     func testTheActivitiesOfStraysDoNotCountAsWaiting() throws {
         try addSpares(1)
         try register(namespace)

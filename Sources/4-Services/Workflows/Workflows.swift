@@ -23,6 +23,8 @@ package final class Workflows: GroupService {
     /// For workflows that clients start without one. Only the test server sets it.
     package var defaultExecutionTimeout: Temporal.Duration?
     package let dispatcher: TaskDispatcher
+    /// On the leader: the queues of which any shard has running activities.
+    package var foreignBusyQueues: [PolledQueue] = []
     private var timeGaps = TimeGaps()
     let registry: WorkflowRegistry
     let ownership: RunOwnership
@@ -60,7 +62,9 @@ package final class Workflows: GroupService {
         self.router = router
         router.serve { [self] (call, request: GetPollersRequest) in
             let name = request.detailedNamespace
-            call.respond(dispatcher.pollers(detailing: name.isEmpty ? nil : engine.namespaces[name]?.number))
+            var response = dispatcher.pollers(detailing: name.isEmpty ? nil : engine.namespaces[name]?.number)
+            response.busyQueues = foreignBusyQueues
+            call.respond(response)
         }
         router.hasNamespace = { [machine] in machine.engine.namespaces[$0] != nil }
         router.rangeOfName = { [machine] in machine.engine.namespaces[$0]?.range }

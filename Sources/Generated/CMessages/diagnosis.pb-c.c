@@ -7180,7 +7180,7 @@ const ProtobufCMessageDescriptor raftoral__get_pollers_request__descriptor =
   (ProtobufCMessageInit) raftoral__get_pollers_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_pollers_response__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__get_pollers_response__field_descriptors[4] =
 {
   {
     "queues",
@@ -7218,8 +7218,21 @@ static const ProtobufCFieldDescriptor raftoral__get_pollers_response__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "busy_queues",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__GetPollersResponse, n_busy_queues),
+    offsetof(Raftoral__GetPollersResponse, busy_queues),
+    &raftoral__polled_queue__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_pollers_response__field_indices_by_name[] = {
+  3,   /* field[3] = busy_queues */
   1,   /* field[1] = is_complete */
   2,   /* field[2] = now_milliseconds */
   0,   /* field[0] = queues */
@@ -7227,7 +7240,7 @@ static const unsigned raftoral__get_pollers_response__field_indices_by_name[] = 
 static const ProtobufCIntRange raftoral__get_pollers_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__get_pollers_response__descriptor =
 {
@@ -7237,7 +7250,7 @@ const ProtobufCMessageDescriptor raftoral__get_pollers_response__descriptor =
   "Raftoral__GetPollersResponse",
   "raftoral",
   sizeof(Raftoral__GetPollersResponse),
-  3,
+  4,
   raftoral__get_pollers_response__field_descriptors,
   raftoral__get_pollers_response__field_indices_by_name,
   1,  raftoral__get_pollers_response__number_ranges,

@@ -809,7 +809,7 @@ const ProtobufCMessageDescriptor raftoral__get_stuck_children_request__descripto
   (ProtobufCMessageInit) raftoral__get_stuck_children_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_blocked_runs_request__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__get_blocked_runs_request__field_descriptors[2] =
 {
   {
     "namespace",
@@ -823,14 +823,27 @@ static const ProtobufCFieldDescriptor raftoral__get_blocked_runs_request__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "asks_for_busy_queues",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetBlockedRunsRequest, asks_for_busy_queues),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_blocked_runs_request__field_indices_by_name[] = {
+  1,   /* field[1] = asks_for_busy_queues */
   0,   /* field[0] = namespace */
 };
 static const ProtobufCIntRange raftoral__get_blocked_runs_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raftoral__get_blocked_runs_request__descriptor =
 {
@@ -840,14 +853,14 @@ const ProtobufCMessageDescriptor raftoral__get_blocked_runs_request__descriptor 
   "Raftoral__GetBlockedRunsRequest",
   "raftoral",
   sizeof(Raftoral__GetBlockedRunsRequest),
-  1,
+  2,
   raftoral__get_blocked_runs_request__field_descriptors,
   raftoral__get_blocked_runs_request__field_indices_by_name,
   1,  raftoral__get_blocked_runs_request__number_ranges,
   (ProtobufCMessageInit) raftoral__get_blocked_runs_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_blocked_runs_response__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__get_blocked_runs_response__field_descriptors[3] =
 {
   {
     "runs",
@@ -873,15 +886,28 @@ static const ProtobufCFieldDescriptor raftoral__get_blocked_runs_response__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "busy_queues",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__GetBlockedRunsResponse, n_busy_queues),
+    offsetof(Raftoral__GetBlockedRunsResponse, busy_queues),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_blocked_runs_response__field_indices_by_name[] = {
+  2,   /* field[2] = busy_queues */
   1,   /* field[1] = limits */
   0,   /* field[0] = runs */
 };
 static const ProtobufCIntRange raftoral__get_blocked_runs_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__get_blocked_runs_response__descriptor =
 {
@@ -891,7 +917,7 @@ const ProtobufCMessageDescriptor raftoral__get_blocked_runs_response__descriptor
   "Raftoral__GetBlockedRunsResponse",
   "raftoral",
   sizeof(Raftoral__GetBlockedRunsResponse),
-  2,
+  3,
   raftoral__get_blocked_runs_response__field_descriptors,
   raftoral__get_blocked_runs_response__field_indices_by_name,
   1,  raftoral__get_blocked_runs_response__number_ranges,

@@ -2840,11 +2840,14 @@ public struct GetPollersResponse: WireMessage {
     /// A queue that is not listed has no worker.
     public var isComplete: Bool
     public var nowMilliseconds: Int64
+    /// Workers run activities of these for other shards.
+    public var busyQueues: [PolledQueue]
 
-    public init(queues: [PolledQueue] = [], isComplete: Bool = false, nowMilliseconds: Int64 = 0) {
+    public init(queues: [PolledQueue] = [], isComplete: Bool = false, nowMilliseconds: Int64 = 0, busyQueues: [PolledQueue] = []) {
         self.queues = queues
         self.isComplete = isComplete
         self.nowMilliseconds = nowMilliseconds
+        self.busyQueues = busyQueues
     }
 }
 
@@ -2865,11 +2868,13 @@ extension GetPollersResponse: ProtobufMessage {
         self.init(
             queues: try FieldReader.list(raw.pointee.n_queues, raw.pointee.queues) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GetPollersResponse.queues") },
             isComplete: raw.pointee.is_complete != 0,
-            nowMilliseconds: raw.pointee.now_milliseconds)
+            nowMilliseconds: raw.pointee.now_milliseconds,
+            busyQueues: try FieldReader.list(raw.pointee.n_busy_queues, raw.pointee.busy_queues) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GetPollersResponse.busy_queues") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.busyQueues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
         if self.nowMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.nowMilliseconds)) }
         if self.isComplete { writer.varint(2, self.isComplete ? 1 : 0) }
         for element in self.queues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }

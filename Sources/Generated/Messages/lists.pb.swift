@@ -268,9 +268,12 @@ extension GetStuckChildrenRequest: ProtobufMessage {
 
 public struct GetBlockedRunsRequest: WireMessage {
     public var namespace: String
+    /// Instead of runs.
+    public var asksForBusyQueues: Bool
 
-    public init(namespace: String = "") {
+    public init(namespace: String = "", asksForBusyQueues: Bool = false) {
         self.namespace = namespace
+        self.asksForBusyQueues = asksForBusyQueues
     }
 }
 
@@ -289,11 +292,13 @@ extension GetBlockedRunsRequest: ProtobufMessage {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetBlockedRunsRequest.namespace"))
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetBlockedRunsRequest.namespace"),
+            asksForBusyQueues: raw.pointee.asks_for_busy_queues != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.asksForBusyQueues { writer.varint(2, self.asksForBusyQueues ? 1 : 0) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
@@ -302,10 +307,13 @@ public struct GetBlockedRunsResponse: WireMessage {
     public var runs: [BlockedRun]
     /// The settings of the workflow types that have a limit.
     public var limits: [[UInt8]]
+    /// Workers run activities of these.
+    public var busyQueues: [String]
 
-    public init(runs: [BlockedRun] = [], limits: [[UInt8]] = []) {
+    public init(runs: [BlockedRun] = [], limits: [[UInt8]] = [], busyQueues: [String] = []) {
         self.runs = runs
         self.limits = limits
+        self.busyQueues = busyQueues
     }
 }
 
@@ -325,11 +333,13 @@ extension GetBlockedRunsResponse: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             runs: try FieldReader.list(raw.pointee.n_runs, raw.pointee.runs) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GetBlockedRunsResponse.runs") },
-            limits: try FieldReader.list(raw.pointee.n_limits, raw.pointee.limits) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+            limits: try FieldReader.list(raw.pointee.n_limits, raw.pointee.limits) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            busyQueues: try FieldReader.list(raw.pointee.n_busy_queues, raw.pointee.busy_queues) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.GetBlockedRunsResponse.busy_queues") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.busyQueues.reversed() { writer.text(3, element) }
         for element in self.limits.reversed() { writer.bytes(2, element) }
         for element in self.runs.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }

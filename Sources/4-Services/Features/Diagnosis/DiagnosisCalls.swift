@@ -76,6 +76,13 @@ struct DiagnosisCalls {
 
     func getBlockedRuns(_ call: any ServiceCall, _ request: GetBlockedRunsRequest) {
         guard let namespace = workflows.namespace(request.namespaceName, for: call) else { return }
+        if request.asksForBusyQueues {
+            return survey([namespace.number], for: call) {
+                $0.ownBusyQueues
+            } completion: {
+                call.respond(GetBlockedRunsResponse(busyQueues: $0))
+            }
+        }
         let limits = namespace.record.queues.filter { $0.kind == .admission }.map { $0.encoded() }
         guard !limits.isEmpty else { return call.respond(GetBlockedRunsResponse()) }
         survey([namespace.number], for: call) { survey throws(StorageError) in

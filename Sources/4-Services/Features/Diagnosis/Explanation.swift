@@ -26,7 +26,7 @@ struct Explanation {
             || group.section.kind == .operation
         isPolledOtherwise =
             pollers[QueueName(queue.namespace, group.queue, isForActivities: !queue.isForActivities)] != nil
-        isBusy = survey.busyQueues.contains(queue)
+        isBusy = survey.isBusy(queue)
         isBehindDeadlock = survey.isBehindDeadlock(group)
         unpolledVersion = survey.unpolledVersions[group.id]
         similarQueue =

@@ -25,6 +25,7 @@ struct Pollers: Sendable {
     /// A queue that is not among them has no worker.
     let isComplete: Bool
     let hasLeader: Bool
+    let foreignBusyQueues: Set<QueueName>
     let nowMilliseconds: Int64
     /// Of the namespaces that have worker deployments. The bucket of a run depends on it.
     private(set) var names: [Namespace.Number: String] = [:]
@@ -36,6 +37,8 @@ struct Pollers: Sendable {
     init(_ answer: GetPollersResponse?, ownMilliseconds: Int64 = 0) {
         (queues, isComplete, hasLeader) = (answer?.queues ?? [], answer?.isComplete ?? false, answer != nil)
         nowMilliseconds = answer?.nowMilliseconds ?? ownMilliseconds
+        foreignBusyQueues = Set(
+            (answer?.busyQueues ?? []).map { QueueName($0.namespaceNumber, $0.report.name, isForActivities: true) })
         let names = queues.map {
             QueueName($0.namespaceNumber, $0.report.name, isForActivities: $0.report.isForActivities)
         }

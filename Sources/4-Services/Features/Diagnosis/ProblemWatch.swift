@@ -1,3 +1,4 @@
+import RaftoralEngine
 import RaftoralBase
 import RaftoralCluster
 import RaftoralMessages
@@ -47,14 +48,33 @@ final class ProblemWatch: GroupService {
             group.readStore(after: index, until: check.cancellation) { database throws(StorageError) in
                 let survey = try WaitSurvey(of: names.keys.ordered(), pollers, group: id, database)
                 let (overview, findings) = try survey.report(names, schedules: schedules, ofNamespaces: ofNamespaces)
-                return (overview, WaitMetrics(survey, overview.types, names, findings))
-            } completion: { (result: Result<(GetOverviewResponse, WaitMetrics), StorageError>) in
+                return (
+                    overview, WaitMetrics(survey, overview.types, names, findings),
+                    survey.spreadNamespacesWithQueuedActivities
+                )
+            } completion: { (result: Result<(GetOverviewResponse, WaitMetrics, [Namespace.Number]), StorageError>) in
                 check.end(pause: interval - min(interval, node.clock.now - now))
-                guard let self, check.isCurrent, node.phase == .running, case .success(let (overview, metrics)) = result
+                guard let self, check.isCurrent, node.phase == .running,
+                    case .success(let (overview, metrics, queued)) = result
                 else { return }
-                (self.metrics, self.failingCallbackCount) = (metrics, overview.failingCallbackCount)
-                self.log(overview, node)
+                self.workflows.findBusyQueues(of: queued)
+                self.publish(overview, metrics)
             }
+        }
+    }
+
+    private func publish(_ own: GetOverviewResponse, _ ownMetrics: WaitMetrics) {
+        guard let router = workflows.router else { return }
+        SpreadDeadlocks.find(behind: own.problems, router, timeout: workflows.surveyTimeout) {
+            [self, group = workflows.group] deadlocks in
+            guard group.isLeader, group.node.phase == .running else { return }
+            var overview = own
+            (metrics, failingCallbackCount) = (ownMetrics, own.failingCallbackCount)
+            for deadlock in deadlocks where !own.problems.contains(where: { $0.key == deadlock.key }) {
+                overview.problems.append(deadlock)
+                metrics.add(deadlock)
+            }
+            log(overview, group.node)
         }
     }
 

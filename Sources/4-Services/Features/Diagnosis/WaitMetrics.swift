@@ -62,10 +62,7 @@ struct WaitMetrics: Sendable {
     init() {}
 
     init(_ survey: WaitSurvey, _ types: [TypeReport], _ names: [Namespace.Number: String], _ findings: [Finding] = []) {
-        for problem in findings.map(\.problem) {
-            problems.add(
-                Double(problem.count), [problem.namespace, problem.workflowTypes.first ?? ""], problem.reason.name)
-        }
+        for finding in findings { add(finding.problem) }
         for entry in survey.entries.ordered(by: { $0.group.count > $1.group.count }) {
             let (group, reason) = (entry.group, entry.reason.name)
             let labels = [names[group.namespace] ?? "", group.type, group.queue]
@@ -93,5 +90,10 @@ struct WaitMetrics: Sendable {
 
     func collect(into exposition: inout Exposition) {
         for family in [stuck, waiting, ages, ended, workers, problems] { family.collect(into: &exposition) }
+    }
+
+    mutating func add(_ problem: WorkflowProblem) {
+        problems.add(
+            Double(problem.count), [problem.namespace, problem.workflowTypes.first ?? ""], problem.reason.name)
     }
 }

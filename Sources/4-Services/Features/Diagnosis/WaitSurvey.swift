@@ -123,6 +123,10 @@ struct WaitSurvey {
             }
     }
 
+    func isBusy(_ queue: QueueName) -> Bool {
+        busyQueues.contains(queue) || pollers[queue] == nil && pollers.foreignBusyQueues.contains(queue)
+    }
+
     /// All runs that wait in one queue have the same reason: that of its oldest task.
     private mutating func judgeQueues() throws(StorageError) {
         var oldest: [QueueName: (sinceMilliseconds: Int64, run: LogIndex)] = [:]
@@ -150,7 +154,7 @@ struct WaitSurvey {
     func reason(in queue: QueueName, since milliseconds: Int64) -> WaitReason {
         let (age, report) = (pollers.nowMilliseconds &- milliseconds, pollers[queue])
         guard report != nil || pollers.isComplete else { return .queued }
-        if report == nil, !busyQueues.contains(queue) {
+        if report == nil, !isBusy(queue) {
             return age >= Self.unpolledMillisecondsMax ? .noWorker : .queued
         }
         return age <= Self.queuedMillisecondsMax ? .queued : report?.holdsTasksBack == true ? .limit : .backlog

@@ -1461,10 +1461,15 @@ struct  Raftoral__GetPollersResponse
    */
   protobuf_c_boolean is_complete;
   int64_t now_milliseconds;
+  /*
+   * workers run activities of these for other shards
+   */
+  size_t n_busy_queues;
+  Raftoral__PolledQueue **busy_queues;
 };
 #define RAFTORAL__GET_POLLERS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_pollers_response__descriptor) \
-    , 0,NULL, 0, 0 }
+    , 0,NULL, 0, 0, 0,NULL }
 
 
 struct  Raftoral__PolledQueue

@@ -157,10 +157,14 @@ struct  Raftoral__GetBlockedRunsRequest
 {
   ProtobufCMessage base;
   char *namespace_;
+  /*
+   * instead of runs
+   */
+  protobuf_c_boolean asks_for_busy_queues;
 };
 #define RAFTORAL__GET_BLOCKED_RUNS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_blocked_runs_request__descriptor) \
-    , (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__GetBlockedRunsResponse
@@ -173,10 +177,15 @@ struct  Raftoral__GetBlockedRunsResponse
    */
   size_t n_limits;
   ProtobufCBinaryData *limits;
+  /*
+   * workers run activities of these
+   */
+  size_t n_busy_queues;
+  char **busy_queues;
 };
 #define RAFTORAL__GET_BLOCKED_RUNS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_blocked_runs_response__descriptor) \
-    , 0,NULL, 0,NULL }
+    , 0,NULL, 0,NULL, 0,NULL }
 
 
 /*

@@ -452,6 +452,9 @@ final class Simulation {
                 checker.fail("a node starts after a crash", "\(member.host): \(error)")
             default: break
             }
+        case .joinRefused where member.joinedGroup.flatMap({ groups?.membership.record(of: $0)?.phase }) == .removed:
+            // The operator corrects the flag.
+            member.joinedGroup = .spare
         case .foreignCluster where options.plan?.has("takeAddress") == true: break
         case .cannotRestore, .foreignCluster, .nodeIDExists, .invalidLimits, .invalidAddress:
             checker.fail("a node starts after a crash", "\(member.host): \(error.summary)")

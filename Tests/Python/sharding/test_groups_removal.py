@@ -57,6 +57,7 @@ def test_the_nodes_of_a_removed_group_admit_each_other(processes):
     groups.command("namespace", "create", "mail")
     nodes = groups[groups.split(1, "mail", count=3)]
     groups.command("namespace", "delete", "mail", "--yes")
+    groups.command("backup", "--out", "nightly")
     groups.wait_until_steady(only_group=0)
     absent = next(node for node in nodes if node is not groups.leader(2))
     absent.end()
@@ -67,8 +68,9 @@ def test_the_nodes_of_a_removed_group_admit_each_other(processes):
     wait_until_in_step(*groups.nodes)
     groups.command("namespace", "create", "shop")
     start(nodes[0], "first")
-    groups.command("backup", "--out", "alone")
-    assert workflows(restore_all(processes, "alone")[0]) == ["first"]
+    for name in "alone", "nightly":
+        groups.command("backup", "--out", name, "--force")
+        assert workflows(restore_all(processes, name)[0]) == ["first"]
 
 
 def test_all_times_around_the_life_of_a_group_are_restored(processes):

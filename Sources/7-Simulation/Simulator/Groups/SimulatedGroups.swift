@@ -158,8 +158,14 @@ final class SimulatedGroups {
         if !names.isEmpty { ask(splitting(names, of: source, halves: halves)) }
     }
 
+    /// A group that a client has chosen may be gone by now.
+    private(set) var hasAskedForRemovals = false
+
     /// The cluster has to refuse those that have namespaces.
-    func removeGroups() { for group in membership.workflowGroups { ask(RemoveGroupRequest(groupID: group)) } }
+    func removeGroups() {
+        hasAskedForRemovals = true
+        for group in membership.workflowGroups { ask(RemoveGroupRequest(groupID: group)) }
+    }
 
     private func addition() -> AddGroupRequest {
         requestCount += 1

@@ -138,7 +138,15 @@ final class ScenarioClient {
     ) {
         callOnce(path, request, type, over: other, waitSeconds: waitSeconds) { [unowned self] result in
             guard case .failure(let status) = result, !expects(status) else { return completion(result) }
-            guard status.isPassing else { return fail("the calls of a scenario are accepted", "\(path): \(status)") }
+            var request = request
+            if var again = request as? Temporal.RegisterNamespaceRequest, status.code == .failedPrecondition,
+                simulation.groups?.hasAskedForRemovals == true
+            {
+                again.data = [:]
+                request = again as? Request ?? request
+            } else if !status.isPassing {
+                return fail("the calls of a scenario are accepted", "\(path): \(status)")
+            }
             after(random.draw(10...500)) { [unowned self] in
                 call(
                     path, request, type, over: other, waitSeconds: waitSeconds, expects: expects,

@@ -1,12 +1,12 @@
 import RaftoralBase
 import RaftoralEngine
 
-/// Workers that outlive a restore or a recovery may have cached a run with events that the cluster has lost. Before such a worker
+/// Wherever time goes back, workers may have cached a run with events that the cluster has lost. Before such a worker
 /// gets a task or a query of a run from before, it gets an eviction task, and has to answer that.
 ///
 /// Only the leader knows who has answered. A new leader asks again, which costs the worker one more replay.
 ///
-/// A worker that outlives a restore or a recovery may have cached a run with events that the cluster has lost. New
+/// That is so after a restore, a promotion or a recovery, and for each imported run. New
 /// events take the same ids. The SDKs on the Rust core (Python, TypeScript, .NET, Ruby) pass over ids that they have
 /// seen, even in a task with the whole history. They would complete the run with a result that does not follow from its
 /// history.
@@ -33,22 +33,29 @@ final class StaleCaches {
     /// How long a task waits for the answer to an eviction task, before any worker may take it.
     static let answerMillisecondsMax: UInt64 = 2_000
 
+    /// Allows for a heartbeat that its SDK has tried to send for long, and for the clock of another group.
+    private static let slackSeconds: Int64 = 60
+
     private unowned let dispatcher: TaskDispatcher
     private var evicted: (newer: Set<Key>, older: Set<Key>) = ([], [])
     /// What gives the withheld tasks and queries back to their queues.
     private var waiting: [Key: [() -> Void]] = [:]
 
+    /// All runs up to this entry were imported before this time.
+    private var imports: (index: LogIndex, at: Nanoseconds) = (0, 0)
+
     init(_ dispatcher: TaskDispatcher) { self.dispatcher = dispatcher }
 
     /// True: the poll has got an eviction task instead of the run, and `resume` is called later.
     func evicts(_ run: Execution, from poller: Poller, resume: @escaping () -> Void) -> Bool {
-        let rewoundIndex = dispatcher.engine.rewoundIndex
-        guard run.id.index < rewoundIndex, poller.mayCache else { return false }
+        guard poller.mayCache, let (rewoundIndex, rewoundAt) = lastRewind(of: run) else { return false }
         let token = EvictionToken(
             run, worker: poller.workerKey.isEmpty ? poller.identity : poller.workerKey,
             rewoundIndex: rewoundIndex)
         let key = Key(namespace: run.state.namespace, token: token)
-        if evicted.newer.contains(key) || evicted.older.contains(key) || isNewerThanThisNode(poller) { return false }
+        if evicted.newer.contains(key) || evicted.older.contains(key) || hasStarted(poller, after: rewoundAt) {
+            return false
+        }
         if poller.isSticky, run.workflowTask.isSticky(to: poller.key.name, after: rewoundIndex) { return false }
         reached("a worker with a stale cache gets an eviction task")
         waiting[key, default: []].append(resume)
@@ -57,6 +64,21 @@ final class StaleCaches {
         }
         poller.end().respond(run.workflowTask.evictionTask(token: token.encoded))
         return true
+    }
+
+    /// The entry at which the run's history may have gone back, and a time that is not before it. Nil: it never has.
+    private func lastRewind(of run: Execution) -> (LogIndex, Nanoseconds)? {
+        let (index, rewoundIndex) = (run.id.index, dispatcher.engine.rewoundIndex)
+        // Every node has started after the restore.
+        if index < rewoundIndex { return (rewoundIndex, dispatcher.startedAt) }
+        if run.state.isImported {
+            if index > imports.index { imports = (max(index, dispatcher.group.appliedIndex), dispatcher.now) }
+            return (index, imports.at)
+        }
+        guard rewoundIndex > 0, let drawn = run.millisecondsOfOrderedID else { return nil }
+        let age = Nanoseconds.milliseconds(
+            UInt64(clamping: dispatcher.group.milliseconds - drawn + Self.slackSeconds * 1_000))
+        return age > dispatcher.now - dispatcher.startedAt ? (index, dispatcher.startedAt) : nil
     }
 
     func didEvict(_ token: EvictionToken, in namespace: Namespace.Number) {
@@ -68,15 +90,14 @@ final class StaleCaches {
 
     private func resume(_ key: Key) { for resume in waiting.removeValue(forKey: key) ?? [] { resume() } }
 
-    /// Every node has started after the restore. This compares the ages of worker and node, because their clocks may differ.
-    private func isNewerThanThisNode(_ poller: Poller) -> Bool {
+    /// This compares ages, because the clocks of worker and node may differ.
+    private func hasStarted(_ poller: Poller, after moment: Nanoseconds) -> Bool {
         guard let worker = dispatcher.workers.worker(poller.workerKey, in: poller.key.namespace, now: dispatcher.now),
             let start = worker.heartbeat.startTime, let time = worker.heartbeat.heartbeatTime
         else { return false }
         let heardAt = worker.expires - .milliseconds(dispatcher.node.limits.node.listedWorkerMilliseconds)
-        let nodeSeconds = Int64((heardAt - dispatcher.startedAt) / .seconds(1))
-        // A minute allows for a heartbeat that its SDK has tried to send for long.
-        return (0..<max(0, nodeSeconds - 60)).contains(time.seconds &- start.seconds)
+        let nodeSeconds = Int64((heardAt - min(heardAt, moment)) / .seconds(1))
+        return (0..<max(0, nodeSeconds - Self.slackSeconds)).contains(time.seconds &- start.seconds)
     }
 }
 

@@ -230,7 +230,7 @@ extension TaskDispatcher {
         let answer: [UInt8]?
         if poller.key.kind == .workflow {
             var task = workflowTaskAnswer(token, hasCache: poller.isSticky)
-            if token.run < engine.rewoundIndex, task != nil, let run = engine.run(token.run),
+            if poller.mayCache, task != nil, let run = engine.run(token.run),
                 staleCaches.evicts(
                     run, from: poller,
                     resume: { [weak weakTarget] in

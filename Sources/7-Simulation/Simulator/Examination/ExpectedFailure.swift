@@ -14,31 +14,6 @@ struct ExpectedFailure: Sendable {
 
     static let all: [ExpectedFailure] = [
         .init(
-            name: "a worker keeps its cache of a revived run", issue: 73, rules: [.decisionsFollowHistory],
-            plan: """
-                nodes 1 shards 1 archive false
-                1 0 start a plain refuse idle
-                2 500 export a
-                3 700 start b plain refuse idle
-                4 1000 signal a current idle
-                5 1500 revive a
-                6 3000 signal a current idle
-                """
-        ) { $0.has("revive") },
-        .init(
-            name: "a worker keeps its cache of a scheduled run that begins again", issue: 73,
-            rules: [.decisionsFollowHistory],
-            plan: """
-                nodes 1 shards 2 archive false
-                1 0 distance 300
-                2 1500 backUp
-                3 2300 createSchedule a skip idle
-                4 6000 freezeWorkers 9000
-                5 6000 restore plain
-                6 8000 signal s current idle
-                """
-        ) { $0.hasGroups && $0.has("createSchedule") && $0.has("restore") },
-        .init(
             name: "a lost object makes the archive useless", issue: 73, rules: [.archiveRestores],
             plan: """
                 nodes 1 shards 1 archive true

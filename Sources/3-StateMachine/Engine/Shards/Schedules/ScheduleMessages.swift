@@ -96,3 +96,11 @@ extension Temporal.StartWorkflowExecutionRequest {
         return SearchAttributeValue.unescaped(text)
     }
 }
+
+extension Execution {
+    /// When the home has drawn the id of a scheduled run. A restore that has only its order begins a second run with that id.
+    package var millisecondsOfOrderedID: Int64? {
+        guard namespace?.isSpread == true, request.searchAttributes?.areOfScheduledRun == true else { return nil }
+        return Int64(state.runID.prefix(13).filter { $0 != "-" }, radix: 16)
+    }
+}

@@ -97,6 +97,13 @@ final class FormerFailureTests: XCTestCase {
         5 6000 restore plain
         6 8000 signal s current idle
         """,
+        "revisions repeat after time has gone back": """
+        nodes 1 shards 1 archive false
+        1 0 backUp
+        2 1000 variable put
+        3 1200 restore
+        4 1300 variable put
+        """,
     ]
 
     func testNoneBreaksARule() throws {

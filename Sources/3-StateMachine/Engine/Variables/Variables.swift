@@ -70,6 +70,10 @@ public final class Variables {
             try limits.require(.stateByteCount, engine.otherByteCount + growth, max: limits.stateByteCountMax / 8 * 7)
         }
         revision += 1
+        if engine.rewoundIndex > 0, engine.rules.skipsLostRevisions {
+            // No fixed jump would do, because one backup may be restored twice. Microseconds stay exact in JSON.
+            revision = max(revision, UInt64(clamping: min(engine.newestMilliseconds, 1 << 50)) * 1_000)
+        }
         byteCount += growth
         values[UTF8Key(key)] = Variable(value: value, revision: revision)
         changedKeys.insert(UTF8Key(key))

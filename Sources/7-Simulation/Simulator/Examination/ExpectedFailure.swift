@@ -29,16 +29,6 @@ struct ExpectedFailure: Sendable {
                 """
         ) { $0.has(["promote", "afterOutage", "oldReturns"]) },
         .init(
-            name: "revisions repeat after time has gone back", issue: 73, rules: [.revisionsAreUnique],
-            plan: """
-                nodes 1 shards 1 archive false
-                1 0 backUp
-                2 1000 variable put
-                3 1200 restore
-                4 1300 variable put
-                """
-        ) { $0.has("restore", "afterOutage") },
-        .init(
             name: "a node stays cut off after its address was taken", issue: 75, rules: [.nodesServe, .workContinues],
             plan: """
                 nodes 3 shards 1 archive false

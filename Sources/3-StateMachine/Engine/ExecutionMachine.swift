@@ -52,6 +52,8 @@ public final class ExecutionMachine {
     package var changedIndex: LogIndex = 0
     /// Where the last restore or recovery has continued; 0: there was none. Workers may know more of the runs from before.
     package var rewoundIndex: LogIndex = 0
+    /// The last rewind whose attempts are marked, or that has lost nothing.
+    var doubtedIndex: LogIndex = 0
     public internal(set) var rules = Rules(level: 0)
     public internal(set) var resetPieces = ResetPieces()
     /// Runs of functions inside nodes that need their owners.

@@ -20,6 +20,7 @@ public final class Node {
         QueueCalls.self,
         ExportCalls.self,
         ActivityCalls.self,
+        LostAttemptCalls.self,
         WorkerDeployments.self,
         Batches.self,
         Nexus.self,

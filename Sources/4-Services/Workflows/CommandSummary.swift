@@ -93,7 +93,8 @@ package struct CommandSummary {
         case .start(let command): describe(command.request)
         case .signal(let command): concerns(command.request.workflowExecution?.workflowID)
         case .update(let command): concerns(command.request.workflowExecution?.workflowID)
-        case .settleWaits, .closeGroup: break
+        case .settleWaits, .closeGroup, .doubtAttempts, .endDoubting: break
+        case .decideAttempt(let command): concerns(command.activityID)
         case .forgetUpdate(let command): concerns(command.workflowID)
         case .runOptions(let command): concerns(command.request.workflowExecution?.workflowID)
         case .resetStickyQueue(let command): concerns(command.execution?.workflowID)

@@ -318,7 +318,7 @@ package final class EngineMachine: StateMachine {
     }
 
     package func didRewind(to index: LogIndex) {
-        engine.rewoundIndex = index
+        engine.rewind(to: index, isLossless: fence.stop?.successor == "")
         // Only a batch that replaces the machine drops the table.
         if !fence.isEmpty { (fence, mustReplaceStored) = (FenceState(), true) }
     }

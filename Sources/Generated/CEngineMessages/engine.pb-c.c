@@ -4999,7 +4999,142 @@ void   raftoral__engine__close_group__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__close_group__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[83] =
+void   raftoral__engine__doubt_attempts__init
+                     (Raftoral__Engine__DoubtAttempts         *message)
+{
+  static const Raftoral__Engine__DoubtAttempts init_value = RAFTORAL__ENGINE__DOUBT_ATTEMPTS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__doubt_attempts__get_packed_size
+                     (const Raftoral__Engine__DoubtAttempts *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__doubt_attempts__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__doubt_attempts__pack
+                     (const Raftoral__Engine__DoubtAttempts *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__doubt_attempts__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__doubt_attempts__pack_to_buffer
+                     (const Raftoral__Engine__DoubtAttempts *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__doubt_attempts__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__DoubtAttempts *
+       raftoral__engine__doubt_attempts__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__DoubtAttempts *)
+     protobuf_c_message_unpack (&raftoral__engine__doubt_attempts__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__doubt_attempts__free_unpacked
+                     (Raftoral__Engine__DoubtAttempts *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__doubt_attempts__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__end_doubting__init
+                     (Raftoral__Engine__EndDoubting         *message)
+{
+  static const Raftoral__Engine__EndDoubting init_value = RAFTORAL__ENGINE__END_DOUBTING__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__end_doubting__get_packed_size
+                     (const Raftoral__Engine__EndDoubting *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__end_doubting__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__end_doubting__pack
+                     (const Raftoral__Engine__EndDoubting *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__end_doubting__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__end_doubting__pack_to_buffer
+                     (const Raftoral__Engine__EndDoubting *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__end_doubting__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__EndDoubting *
+       raftoral__engine__end_doubting__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__EndDoubting *)
+     protobuf_c_message_unpack (&raftoral__engine__end_doubting__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__end_doubting__free_unpacked
+                     (Raftoral__Engine__EndDoubting *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__end_doubting__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__decide_attempt__init
+                     (Raftoral__Engine__DecideAttempt         *message)
+{
+  static const Raftoral__Engine__DecideAttempt init_value = RAFTORAL__ENGINE__DECIDE_ATTEMPT__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__decide_attempt__get_packed_size
+                     (const Raftoral__Engine__DecideAttempt *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__decide_attempt__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__decide_attempt__pack
+                     (const Raftoral__Engine__DecideAttempt *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__decide_attempt__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__decide_attempt__pack_to_buffer
+                     (const Raftoral__Engine__DecideAttempt *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__decide_attempt__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__DecideAttempt *
+       raftoral__engine__decide_attempt__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__DecideAttempt *)
+     protobuf_c_message_unpack (&raftoral__engine__decide_attempt__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__decide_attempt__free_unpacked
+                     (Raftoral__Engine__DecideAttempt *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__decide_attempt__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[86] =
 {
   {
     "start",
@@ -5997,6 +6132,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "doubt_attempts",
+    403,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, doubt_attempts),
+    &raftoral__engine__doubt_attempts__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "end_doubting",
+    404,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, end_doubting),
+    &raftoral__engine__end_doubting__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "decide_attempt",
+    405,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, decide_attempt),
+    &raftoral__engine__decide_attempt__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -6019,6 +6190,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   37,   /* field[37] = configure_queue */
   78,   /* field[78] = copy_settings */
   31,   /* field[31] = create_schedule */
+  85,   /* field[85] = decide_attempt */
   29,   /* field[29] = delete */
   51,   /* field[51] = delete_endpoint */
   28,   /* field[28] = delete_namespace */
@@ -6027,10 +6199,12 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   59,   /* field[59] = delete_standalone_operation */
   44,   /* field[44] = deployment */
   68,   /* field[68] = discard_run */
+  83,   /* field[83] = doubt_attempts */
   74,   /* field[74] = drop_strays */
   10,   /* field[10] = end_activity */
   42,   /* field[42] = end_batch */
   39,   /* field[39] = end_count */
+  84,   /* field[84] = end_doubting */
   52,   /* field[52] = end_nexus_attempt */
   72,   /* field[72] = end_split */
   70,   /* field[70] = expire_runs */
@@ -6104,7 +6278,7 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 330, 78 },
   { 360, 79 },
   { 400, 80 },
-  { 0, 83 }
+  { 0, 86 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -6114,7 +6288,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  83,
+  86,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
   19,  raftoral__engine__execution_command__number_ranges,
@@ -6782,7 +6956,7 @@ const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor =
   (ProtobufCMessageInit) raftoral__engine__announce_query__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[11] =
 {
   {
     "level",
@@ -6904,9 +7078,22 @@ static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_des
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "doubted_index",
+    403,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MachineState, doubted_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__machine_state__field_indices_by_name[] = {
   9,   /* field[9] = closed_group_ids */
+  10,   /* field[10] = doubted_index */
   1,   /* field[1] = highest_namespace */
   6,   /* field[6] = lacks_default */
   0,   /* field[0] = level */
@@ -6917,13 +7104,14 @@ static const unsigned raftoral__engine__machine_state__field_indices_by_name[] =
   4,   /* field[4] = split */
   7,   /* field[7] = watermark_milliseconds */
 };
-static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[4 + 1] =
+static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 4, 1 },
   { 210, 4 },
   { 310, 7 },
-  { 0, 10 }
+  { 403, 10 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
 {
@@ -6933,10 +7121,10 @@ const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
   "Raftoral__Engine__MachineState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MachineState),
-  10,
+  11,
   raftoral__engine__machine_state__field_descriptors,
   raftoral__engine__machine_state__field_indices_by_name,
-  4,  raftoral__engine__machine_state__number_ranges,
+  5,  raftoral__engine__machine_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__machine_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -16416,7 +16604,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descri
   (ProtobufCMessageInit) raftoral__engine__pending_workflow_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[25] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[26] =
 {
   {
     "scheduled_event_id",
@@ -16718,6 +16906,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_in_doubt",
+    403,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, is_in_doubt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_activity__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -16732,6 +16932,7 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   11,   /* field[11] = heartbeat_milliseconds */
   8,   /* field[8] = identity */
   21,   /* field[21] = is_held */
+  25,   /* field[25] = is_in_doubt */
   12,   /* field[12] = last_failure */
   19,   /* field[19] = option_byte_count */
   15,   /* field[15] = pause */
@@ -16746,13 +16947,14 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   18,   /* field[18] = token_check */
   22,   /* field[22] = version */
 };
-static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[4 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 95, 21 },
   { 160, 22 },
   { 400, 24 },
-  { 0, 25 }
+  { 403, 25 },
+  { 0, 26 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor =
 {
@@ -16762,10 +16964,10 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor 
   "Raftoral__Engine__PendingActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingActivity),
-  25,
+  26,
   raftoral__engine__pending_activity__field_descriptors,
   raftoral__engine__pending_activity__field_indices_by_name,
-  4,  raftoral__engine__pending_activity__number_ranges,
+  5,  raftoral__engine__pending_activity__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -17153,6 +17355,172 @@ const ProtobufCMessageDescriptor raftoral__engine__close_group__descriptor =
   raftoral__engine__close_group__field_indices_by_name,
   1,  raftoral__engine__close_group__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__close_group__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__doubt_attempts__field_descriptors[1] =
+{
+  {
+    "run",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DoubtAttempts, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__doubt_attempts__field_indices_by_name[] = {
+  0,   /* field[0] = run */
+};
+static const ProtobufCIntRange raftoral__engine__doubt_attempts__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__doubt_attempts__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.DoubtAttempts",
+  "DoubtAttempts",
+  "Raftoral__Engine__DoubtAttempts",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__DoubtAttempts),
+  1,
+  raftoral__engine__doubt_attempts__field_descriptors,
+  raftoral__engine__doubt_attempts__field_indices_by_name,
+  1,  raftoral__engine__doubt_attempts__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__doubt_attempts__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__end_doubting__field_descriptors[1] =
+{
+  {
+    "rewound_index",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EndDoubting, rewound_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__end_doubting__field_indices_by_name[] = {
+  0,   /* field[0] = rewound_index */
+};
+static const ProtobufCIntRange raftoral__engine__end_doubting__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__end_doubting__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.EndDoubting",
+  "EndDoubting",
+  "Raftoral__Engine__EndDoubting",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__EndDoubting),
+  1,
+  raftoral__engine__end_doubting__field_descriptors,
+  raftoral__engine__end_doubting__field_indices_by_name,
+  1,  raftoral__engine__end_doubting__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__end_doubting__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__decide_attempt__field_descriptors[5] =
+{
+  {
+    "execution",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DecideAttempt, execution),
+    &temporal__api__common__v1__workflow_execution__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "activity_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DecideAttempt, activity_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "started_index",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DecideAttempt, started_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retries",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DecideAttempt, retries),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "repeats_last_attempt",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DecideAttempt, repeats_last_attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__decide_attempt__field_indices_by_name[] = {
+  1,   /* field[1] = activity_id */
+  0,   /* field[0] = execution */
+  4,   /* field[4] = repeats_last_attempt */
+  3,   /* field[3] = retries */
+  2,   /* field[2] = started_index */
+};
+static const ProtobufCIntRange raftoral__engine__decide_attempt__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__decide_attempt__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.DecideAttempt",
+  "DecideAttempt",
+  "Raftoral__Engine__DecideAttempt",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__DecideAttempt),
+  5,
+  raftoral__engine__decide_attempt__field_descriptors,
+  raftoral__engine__decide_attempt__field_indices_by_name,
+  1,  raftoral__engine__decide_attempt__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__decide_attempt__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCEnumValue raftoral__engine__split_phase__enum_values_by_number[3] =

@@ -2392,6 +2392,231 @@ void   raftoral__get_node_report_response__free_unpacked
   assert(message->base.descriptor == &raftoral__get_node_report_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__list_lost_attempts_request__init
+                     (Raftoral__ListLostAttemptsRequest         *message)
+{
+  static const Raftoral__ListLostAttemptsRequest init_value = RAFTORAL__LIST_LOST_ATTEMPTS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__list_lost_attempts_request__get_packed_size
+                     (const Raftoral__ListLostAttemptsRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__list_lost_attempts_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__list_lost_attempts_request__pack
+                     (const Raftoral__ListLostAttemptsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__list_lost_attempts_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__list_lost_attempts_request__pack_to_buffer
+                     (const Raftoral__ListLostAttemptsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__list_lost_attempts_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ListLostAttemptsRequest *
+       raftoral__list_lost_attempts_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ListLostAttemptsRequest *)
+     protobuf_c_message_unpack (&raftoral__list_lost_attempts_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__list_lost_attempts_request__free_unpacked
+                     (Raftoral__ListLostAttemptsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__list_lost_attempts_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__list_lost_attempts_response__init
+                     (Raftoral__ListLostAttemptsResponse         *message)
+{
+  static const Raftoral__ListLostAttemptsResponse init_value = RAFTORAL__LIST_LOST_ATTEMPTS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__list_lost_attempts_response__get_packed_size
+                     (const Raftoral__ListLostAttemptsResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__list_lost_attempts_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__list_lost_attempts_response__pack
+                     (const Raftoral__ListLostAttemptsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__list_lost_attempts_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__list_lost_attempts_response__pack_to_buffer
+                     (const Raftoral__ListLostAttemptsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__list_lost_attempts_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ListLostAttemptsResponse *
+       raftoral__list_lost_attempts_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ListLostAttemptsResponse *)
+     protobuf_c_message_unpack (&raftoral__list_lost_attempts_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__list_lost_attempts_response__free_unpacked
+                     (Raftoral__ListLostAttemptsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__list_lost_attempts_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__lost_attempt__init
+                     (Raftoral__LostAttempt         *message)
+{
+  static const Raftoral__LostAttempt init_value = RAFTORAL__LOST_ATTEMPT__INIT;
+  *message = init_value;
+}
+size_t raftoral__lost_attempt__get_packed_size
+                     (const Raftoral__LostAttempt *message)
+{
+  assert(message->base.descriptor == &raftoral__lost_attempt__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__lost_attempt__pack
+                     (const Raftoral__LostAttempt *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__lost_attempt__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__lost_attempt__pack_to_buffer
+                     (const Raftoral__LostAttempt *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__lost_attempt__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__LostAttempt *
+       raftoral__lost_attempt__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__LostAttempt *)
+     protobuf_c_message_unpack (&raftoral__lost_attempt__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__lost_attempt__free_unpacked
+                     (Raftoral__LostAttempt *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__lost_attempt__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__decide_lost_attempt_request__init
+                     (Raftoral__DecideLostAttemptRequest         *message)
+{
+  static const Raftoral__DecideLostAttemptRequest init_value = RAFTORAL__DECIDE_LOST_ATTEMPT_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__decide_lost_attempt_request__get_packed_size
+                     (const Raftoral__DecideLostAttemptRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__decide_lost_attempt_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__decide_lost_attempt_request__pack
+                     (const Raftoral__DecideLostAttemptRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__decide_lost_attempt_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__decide_lost_attempt_request__pack_to_buffer
+                     (const Raftoral__DecideLostAttemptRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__decide_lost_attempt_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__DecideLostAttemptRequest *
+       raftoral__decide_lost_attempt_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__DecideLostAttemptRequest *)
+     protobuf_c_message_unpack (&raftoral__decide_lost_attempt_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__decide_lost_attempt_request__free_unpacked
+                     (Raftoral__DecideLostAttemptRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__decide_lost_attempt_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__decide_lost_attempt_response__init
+                     (Raftoral__DecideLostAttemptResponse         *message)
+{
+  static const Raftoral__DecideLostAttemptResponse init_value = RAFTORAL__DECIDE_LOST_ATTEMPT_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__decide_lost_attempt_response__get_packed_size
+                     (const Raftoral__DecideLostAttemptResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__decide_lost_attempt_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__decide_lost_attempt_response__pack
+                     (const Raftoral__DecideLostAttemptResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__decide_lost_attempt_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__decide_lost_attempt_response__pack_to_buffer
+                     (const Raftoral__DecideLostAttemptResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__decide_lost_attempt_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__DecideLostAttemptResponse *
+       raftoral__decide_lost_attempt_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__DecideLostAttemptResponse *)
+     protobuf_c_message_unpack (&raftoral__decide_lost_attempt_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__decide_lost_attempt_response__free_unpacked
+                     (Raftoral__DecideLostAttemptResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__decide_lost_attempt_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor raftoral__get_overview_request__field_descriptors[3] =
 {
   {
@@ -7546,6 +7771,410 @@ const ProtobufCMessageDescriptor raftoral__get_node_report_response__descriptor 
   (ProtobufCMessageInit) raftoral__get_node_report_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__list_lost_attempts_request__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ListLostAttemptsRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "after_index",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ListLostAttemptsRequest, after_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__list_lost_attempts_request__field_indices_by_name[] = {
+  1,   /* field[1] = after_index */
+  0,   /* field[0] = namespace */
+};
+static const ProtobufCIntRange raftoral__list_lost_attempts_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__list_lost_attempts_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ListLostAttemptsRequest",
+  "ListLostAttemptsRequest",
+  "Raftoral__ListLostAttemptsRequest",
+  "raftoral",
+  sizeof(Raftoral__ListLostAttemptsRequest),
+  2,
+  raftoral__list_lost_attempts_request__field_descriptors,
+  raftoral__list_lost_attempts_request__field_indices_by_name,
+  1,  raftoral__list_lost_attempts_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__list_lost_attempts_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__list_lost_attempts_response__field_descriptors[3] =
+{
+  {
+    "attempts",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__ListLostAttemptsResponse, n_attempts),
+    offsetof(Raftoral__ListLostAttemptsResponse, attempts),
+    &raftoral__lost_attempt__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_index",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ListLostAttemptsResponse, next_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_searching",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ListLostAttemptsResponse, is_searching),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__list_lost_attempts_response__field_indices_by_name[] = {
+  0,   /* field[0] = attempts */
+  2,   /* field[2] = is_searching */
+  1,   /* field[1] = next_index */
+};
+static const ProtobufCIntRange raftoral__list_lost_attempts_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__list_lost_attempts_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ListLostAttemptsResponse",
+  "ListLostAttemptsResponse",
+  "Raftoral__ListLostAttemptsResponse",
+  "raftoral",
+  sizeof(Raftoral__ListLostAttemptsResponse),
+  3,
+  raftoral__list_lost_attempts_response__field_descriptors,
+  raftoral__list_lost_attempts_response__field_indices_by_name,
+  1,  raftoral__list_lost_attempts_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__list_lost_attempts_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__lost_attempt__field_descriptors[10] =
+{
+  {
+    "workflow_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__LostAttempt, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_uuid",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__LostAttempt, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "activity_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__LostAttempt, activity_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "activity_type",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__LostAttempt, activity_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempt",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__LostAttempt, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_last",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__LostAttempt, is_last),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "started_milliseconds",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__LostAttempt, started_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "worker",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__LostAttempt, worker),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_index",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__LostAttempt, run_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "started_index",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__LostAttempt, started_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__lost_attempt__field_indices_by_name[] = {
+  2,   /* field[2] = activity_id */
+  3,   /* field[3] = activity_type */
+  4,   /* field[4] = attempt */
+  5,   /* field[5] = is_last */
+  8,   /* field[8] = run_index */
+  1,   /* field[1] = run_uuid */
+  9,   /* field[9] = started_index */
+  6,   /* field[6] = started_milliseconds */
+  7,   /* field[7] = worker */
+  0,   /* field[0] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__lost_attempt__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 10 }
+};
+const ProtobufCMessageDescriptor raftoral__lost_attempt__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.LostAttempt",
+  "LostAttempt",
+  "Raftoral__LostAttempt",
+  "raftoral",
+  sizeof(Raftoral__LostAttempt),
+  10,
+  raftoral__lost_attempt__field_descriptors,
+  raftoral__lost_attempt__field_indices_by_name,
+  1,  raftoral__lost_attempt__number_ranges,
+  (ProtobufCMessageInit) raftoral__lost_attempt__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__decide_lost_attempt_request__field_descriptors[7] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DecideLostAttemptRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DecideLostAttemptRequest, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_uuid",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DecideLostAttemptRequest, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "activity_id",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DecideLostAttemptRequest, activity_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "started_index",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DecideLostAttemptRequest, started_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retries",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DecideLostAttemptRequest, retries),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "repeats_last_attempt",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DecideLostAttemptRequest, repeats_last_attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__decide_lost_attempt_request__field_indices_by_name[] = {
+  3,   /* field[3] = activity_id */
+  0,   /* field[0] = namespace */
+  6,   /* field[6] = repeats_last_attempt */
+  5,   /* field[5] = retries */
+  2,   /* field[2] = run_uuid */
+  4,   /* field[4] = started_index */
+  1,   /* field[1] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__decide_lost_attempt_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__decide_lost_attempt_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DecideLostAttemptRequest",
+  "DecideLostAttemptRequest",
+  "Raftoral__DecideLostAttemptRequest",
+  "raftoral",
+  sizeof(Raftoral__DecideLostAttemptRequest),
+  7,
+  raftoral__decide_lost_attempt_request__field_descriptors,
+  raftoral__decide_lost_attempt_request__field_indices_by_name,
+  1,  raftoral__decide_lost_attempt_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__decide_lost_attempt_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__decide_lost_attempt_response__field_descriptors NULL
+#define raftoral__decide_lost_attempt_response__field_indices_by_name NULL
+#define raftoral__decide_lost_attempt_response__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__decide_lost_attempt_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DecideLostAttemptResponse",
+  "DecideLostAttemptResponse",
+  "Raftoral__DecideLostAttemptResponse",
+  "raftoral",
+  sizeof(Raftoral__DecideLostAttemptResponse),
+  0,
+  raftoral__decide_lost_attempt_response__field_descriptors,
+  raftoral__decide_lost_attempt_response__field_indices_by_name,
+  0,  raftoral__decide_lost_attempt_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__decide_lost_attempt_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[31] =
 {
   { "WAIT_REASON_UNSPECIFIED", "RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED", 0 },
@@ -7724,11 +8353,13 @@ const ProtobufCEnumDescriptor raftoral__batch_reach__descriptor =
   raftoral__batch_reach__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__diagnosis_service__method_descriptors[10] =
+static const ProtobufCMethodDescriptor raftoral__diagnosis_service__method_descriptors[12] =
 {
   { "GetOverview", &raftoral__get_overview_request__descriptor, &raftoral__get_overview_response__descriptor },
   { "GetWaits", &raftoral__get_waits_request__descriptor, &raftoral__get_waits_response__descriptor },
   { "ListQueues", &raftoral__list_queues_request__descriptor, &raftoral__list_queues_response__descriptor },
+  { "ListLostAttempts", &raftoral__list_lost_attempts_request__descriptor, &raftoral__list_lost_attempts_response__descriptor },
+  { "DecideLostAttempt", &raftoral__decide_lost_attempt_request__descriptor, &raftoral__decide_lost_attempt_response__descriptor },
   { "ResendCallbacks", &raftoral__resend_callbacks_request__descriptor, &raftoral__resend_callbacks_response__descriptor },
   { "GetFailures", &raftoral__get_failures_request__descriptor, &raftoral__get_failures_response__descriptor },
   { "SearchWorkflows", &raftoral__search_workflows_request__descriptor, &raftoral__search_workflows_response__descriptor },
@@ -7738,16 +8369,18 @@ static const ProtobufCMethodDescriptor raftoral__diagnosis_service__method_descr
   { "GetGroupOverview", &raftoral__get_group_overview_request__descriptor, &raftoral__get_overview_response__descriptor },
 };
 const unsigned raftoral__diagnosis_service__method_indices_by_name[] = {
-  6,        /* CheckFilter */
-  4,        /* GetFailures */
-  9,        /* GetGroupOverview */
-  8,        /* GetNodeReport */
+  8,        /* CheckFilter */
+  4,        /* DecideLostAttempt */
+  6,        /* GetFailures */
+  11,        /* GetGroupOverview */
+  10,        /* GetNodeReport */
   0,        /* GetOverview */
-  7,        /* GetPollers */
+  9,        /* GetPollers */
   1,        /* GetWaits */
+  3,        /* ListLostAttempts */
   2,        /* ListQueues */
-  3,        /* ResendCallbacks */
-  5         /* SearchWorkflows */
+  5,        /* ResendCallbacks */
+  7         /* SearchWorkflows */
 };
 const ProtobufCServiceDescriptor raftoral__diagnosis_service__descriptor =
 {
@@ -7756,7 +8389,7 @@ const ProtobufCServiceDescriptor raftoral__diagnosis_service__descriptor =
   "DiagnosisService",
   "Raftoral__DiagnosisService",
   "raftoral",
-  10,
+  12,
   raftoral__diagnosis_service__method_descriptors,
   raftoral__diagnosis_service__method_indices_by_name
 };
@@ -7784,13 +8417,29 @@ void raftoral__diagnosis_service__list_queues(ProtobufCService *service,
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
   service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__diagnosis_service__list_lost_attempts(ProtobufCService *service,
+                                                     const Raftoral__ListLostAttemptsRequest *input,
+                                                     Raftoral__ListLostAttemptsResponse_Closure closure,
+                                                     void *closure_data)
+{
+  assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
+  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__diagnosis_service__decide_lost_attempt(ProtobufCService *service,
+                                                      const Raftoral__DecideLostAttemptRequest *input,
+                                                      Raftoral__DecideLostAttemptResponse_Closure closure,
+                                                      void *closure_data)
+{
+  assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__diagnosis_service__resend_callbacks(ProtobufCService *service,
                                                    const Raftoral__ResendCallbacksRequest *input,
                                                    Raftoral__ResendCallbacksResponse_Closure closure,
                                                    void *closure_data)
 {
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
-  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__diagnosis_service__get_failures(ProtobufCService *service,
                                                const Raftoral__GetFailuresRequest *input,
@@ -7798,7 +8447,7 @@ void raftoral__diagnosis_service__get_failures(ProtobufCService *service,
                                                void *closure_data)
 {
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
-  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__diagnosis_service__search_workflows(ProtobufCService *service,
                                                    const Raftoral__SearchWorkflowsRequest *input,
@@ -7806,7 +8455,7 @@ void raftoral__diagnosis_service__search_workflows(ProtobufCService *service,
                                                    void *closure_data)
 {
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
-  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__diagnosis_service__check_filter(ProtobufCService *service,
                                                const Raftoral__CheckFilterRequest *input,
@@ -7814,7 +8463,7 @@ void raftoral__diagnosis_service__check_filter(ProtobufCService *service,
                                                void *closure_data)
 {
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
-  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__diagnosis_service__get_pollers(ProtobufCService *service,
                                               const Raftoral__GetPollersRequest *input,
@@ -7822,7 +8471,7 @@ void raftoral__diagnosis_service__get_pollers(ProtobufCService *service,
                                               void *closure_data)
 {
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
-  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__diagnosis_service__get_node_report(ProtobufCService *service,
                                                   const Raftoral__GetNodeReportRequest *input,
@@ -7830,7 +8479,7 @@ void raftoral__diagnosis_service__get_node_report(ProtobufCService *service,
                                                   void *closure_data)
 {
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
-  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__diagnosis_service__get_group_overview(ProtobufCService *service,
                                                      const Raftoral__GetGroupOverviewRequest *input,
@@ -7838,7 +8487,7 @@ void raftoral__diagnosis_service__get_group_overview(ProtobufCService *service,
                                                      void *closure_data)
 {
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
-  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__diagnosis_service__init (Raftoral__DiagnosisService_Service *service,
                                         Raftoral__DiagnosisService_ServiceDestroy destroy)

@@ -367,6 +367,9 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case forgetUpdate(ExecutionCommand.ForgetUpdate)
     case settleWaits(ExecutionCommand.SettleWaits)
     case closeGroup(ExecutionCommand.CloseGroup)
+    case doubtAttempts(ExecutionCommand.DoubtAttempts)
+    case endDoubting(ExecutionCommand.EndDoubting)
+    case decideAttempt(ExecutionCommand.DecideAttempt)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -467,6 +470,9 @@ extension ExecutionCommand: ProtobufMessage {
         case 400: self = .forgetUpdate(try FieldReader.present(raw.pointee.forget_update, "raftoral.engine.ExecutionCommand.forget_update"))
         case 401: self = .settleWaits(try FieldReader.present(raw.pointee.settle_waits, "raftoral.engine.ExecutionCommand.settle_waits"))
         case 402: self = .closeGroup(try FieldReader.present(raw.pointee.close_group, "raftoral.engine.ExecutionCommand.close_group"))
+        case 403: self = .doubtAttempts(try FieldReader.present(raw.pointee.doubt_attempts, "raftoral.engine.ExecutionCommand.doubt_attempts"))
+        case 404: self = .endDoubting(try FieldReader.present(raw.pointee.end_doubting, "raftoral.engine.ExecutionCommand.end_doubting"))
+        case 405: self = .decideAttempt(try FieldReader.present(raw.pointee.decide_attempt, "raftoral.engine.ExecutionCommand.decide_attempt"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -474,6 +480,9 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .decideAttempt(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(405, since: mark) }
+        case .endDoubting(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(404, since: mark) }
+        case .doubtAttempts(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(403, since: mark) }
         case .closeGroup(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(402, since: mark) }
         case .settleWaits(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(401, since: mark) }
         case .forgetUpdate(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(400, since: mark) }
@@ -988,8 +997,10 @@ public struct MachineState: ComparedByEncoding {
     public var logMilliseconds: Int64
     /// That get no further namespace.
     public var closedGroupIDs: [GroupID]
+    /// The attempts from before this rewind are marked, or it has lost nothing.
+    public var doubtedIndex: LogIndex
 
-    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], watermarkMilliseconds: Int64 = 0, lacksDefault: Bool = false, logMilliseconds: Int64 = 0, closedGroupIDs: [GroupID] = []) {
+    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], watermarkMilliseconds: Int64 = 0, lacksDefault: Bool = false, logMilliseconds: Int64 = 0, closedGroupIDs: [GroupID] = [], doubtedIndex: LogIndex = 0) {
         self.level = level
         self.highestNamespace = highestNamespace
         self.newestForgotten = newestForgotten
@@ -1000,6 +1011,7 @@ public struct MachineState: ComparedByEncoding {
         self.lacksDefault = lacksDefault
         self.logMilliseconds = logMilliseconds
         self.closedGroupIDs = closedGroupIDs
+        self.doubtedIndex = doubtedIndex
     }
 }
 
@@ -1027,11 +1039,13 @@ extension MachineState: ProtobufMessage {
             watermarkMilliseconds: raw.pointee.watermark_milliseconds,
             lacksDefault: raw.pointee.lacks_default != 0,
             logMilliseconds: raw.pointee.log_milliseconds,
-            closedGroupIDs: try FieldReader.list(raw.pointee.n_closed_group_ids, raw.pointee.closed_group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.MachineState.closed_group_ids") })
+            closedGroupIDs: try FieldReader.list(raw.pointee.n_closed_group_ids, raw.pointee.closed_group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.MachineState.closed_group_ids") },
+            doubtedIndex: try FieldReader.identifier(raw.pointee.doubted_index, "raftoral.engine.MachineState.doubted_index"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.doubtedIndex.rawValue != 0 { writer.varint(403, UInt64(truncatingIfNeeded: self.doubtedIndex.rawValue)) }
         if !self.closedGroupIDs.isEmpty { let mark = writer.count; for element in self.closedGroupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(312, since: mark) }
         if self.logMilliseconds != 0 { writer.varint(311, UInt64(truncatingIfNeeded: self.logMilliseconds)) }
         if self.watermarkMilliseconds != 0 { writer.varint(310, UInt64(truncatingIfNeeded: self.watermarkMilliseconds)) }
@@ -6197,7 +6211,8 @@ public struct PendingActivity: ComparedByEncoding {
         @usableFromInline var version: String
         @usableFromInline var controlFingerprints: [Int64]
         @usableFromInline var hasChangedOptions: Bool
-        init(scheduledEventID: Int64, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32, scheduledMilliseconds: Int64, attemptMilliseconds: Int64, isQueued: Bool, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, heartbeatDetails: [UInt8], heartbeatMilliseconds: Int64, lastFailure: [UInt8], cancelRequestedEventID: Int64, endedMilliseconds: Int64, pause: ActivityPause?, isReset: Bool, clearsHeartbeat: Bool, tokenCheck: UInt64, optionByteCount: Int64, slot: Slot?, isHeld: Bool, version: String, controlFingerprints: [Int64], hasChangedOptions: Bool) {
+        @usableFromInline var isInDoubt: Bool
+        init(scheduledEventID: Int64, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32, scheduledMilliseconds: Int64, attemptMilliseconds: Int64, isQueued: Bool, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, heartbeatDetails: [UInt8], heartbeatMilliseconds: Int64, lastFailure: [UInt8], cancelRequestedEventID: Int64, endedMilliseconds: Int64, pause: ActivityPause?, isReset: Bool, clearsHeartbeat: Bool, tokenCheck: UInt64, optionByteCount: Int64, slot: Slot?, isHeld: Bool, version: String, controlFingerprints: [Int64], hasChangedOptions: Bool, isInDoubt: Bool) {
             self.scheduledEventID = scheduledEventID
             self.attributes = attributes
             self.attempt = attempt
@@ -6223,6 +6238,7 @@ public struct PendingActivity: ComparedByEncoding {
             self.version = version
             self.controlFingerprints = controlFingerprints
             self.hasChangedOptions = hasChangedOptions
+            self.isInDoubt = isInDoubt
         }
     }
 
@@ -6345,13 +6361,18 @@ public struct PendingActivity: ComparedByEncoding {
         _read { yield _fields.hasChangedOptions }
         _modify { _own(); yield &_fields.hasChangedOptions }
     }
+    /// The result of the started attempt may be lost.
+    @inlinable public var isInDoubt: Bool {
+        _read { yield _fields.isInDoubt }
+        _modify { _own(); yield &_fields.isInDoubt }
+    }
 
-    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false, version: String = "", controlFingerprints: [Int64] = [], hasChangedOptions: Bool = false) {
-        _fields = Fields(scheduledEventID: scheduledEventID, attributes: attributes, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, attemptMilliseconds: attemptMilliseconds, isQueued: isQueued, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, heartbeatDetails: heartbeatDetails, heartbeatMilliseconds: heartbeatMilliseconds, lastFailure: lastFailure, cancelRequestedEventID: cancelRequestedEventID, endedMilliseconds: endedMilliseconds, pause: pause, isReset: isReset, clearsHeartbeat: clearsHeartbeat, tokenCheck: tokenCheck, optionByteCount: optionByteCount, slot: slot, isHeld: isHeld, version: version, controlFingerprints: controlFingerprints, hasChangedOptions: hasChangedOptions)
+    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false, version: String = "", controlFingerprints: [Int64] = [], hasChangedOptions: Bool = false, isInDoubt: Bool = false) {
+        _fields = Fields(scheduledEventID: scheduledEventID, attributes: attributes, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, attemptMilliseconds: attemptMilliseconds, isQueued: isQueued, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, heartbeatDetails: heartbeatDetails, heartbeatMilliseconds: heartbeatMilliseconds, lastFailure: lastFailure, cancelRequestedEventID: cancelRequestedEventID, endedMilliseconds: endedMilliseconds, pause: pause, isReset: isReset, clearsHeartbeat: clearsHeartbeat, tokenCheck: tokenCheck, optionByteCount: optionByteCount, slot: slot, isHeld: isHeld, version: version, controlFingerprints: controlFingerprints, hasChangedOptions: hasChangedOptions, isInDoubt: isInDoubt)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, attributes: _fields.attributes, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, attemptMilliseconds: _fields.attemptMilliseconds, isQueued: _fields.isQueued, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, heartbeatDetails: _fields.heartbeatDetails, heartbeatMilliseconds: _fields.heartbeatMilliseconds, lastFailure: _fields.lastFailure, cancelRequestedEventID: _fields.cancelRequestedEventID, endedMilliseconds: _fields.endedMilliseconds, pause: _fields.pause, isReset: _fields.isReset, clearsHeartbeat: _fields.clearsHeartbeat, tokenCheck: _fields.tokenCheck, optionByteCount: _fields.optionByteCount, slot: _fields.slot, isHeld: _fields.isHeld, version: _fields.version, controlFingerprints: _fields.controlFingerprints, hasChangedOptions: _fields.hasChangedOptions) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, attributes: _fields.attributes, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, attemptMilliseconds: _fields.attemptMilliseconds, isQueued: _fields.isQueued, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, heartbeatDetails: _fields.heartbeatDetails, heartbeatMilliseconds: _fields.heartbeatMilliseconds, lastFailure: _fields.lastFailure, cancelRequestedEventID: _fields.cancelRequestedEventID, endedMilliseconds: _fields.endedMilliseconds, pause: _fields.pause, isReset: _fields.isReset, clearsHeartbeat: _fields.clearsHeartbeat, tokenCheck: _fields.tokenCheck, optionByteCount: _fields.optionByteCount, slot: _fields.slot, isHeld: _fields.isHeld, version: _fields.version, controlFingerprints: _fields.controlFingerprints, hasChangedOptions: _fields.hasChangedOptions, isInDoubt: _fields.isInDoubt) }
 }
 
 extension PendingActivity: ProtobufMessage {
@@ -6393,11 +6414,13 @@ extension PendingActivity: ProtobufMessage {
             isHeld: raw.pointee.is_held != 0,
             version: try FieldReader.text(raw.pointee.version, "raftoral.engine.PendingActivity.version"),
             controlFingerprints: FieldReader.numbers(raw.pointee.n_control_fingerprints, raw.pointee.control_fingerprints),
-            hasChangedOptions: raw.pointee.has_changed_options != 0)
+            hasChangedOptions: raw.pointee.has_changed_options != 0,
+            isInDoubt: raw.pointee.is_in_doubt != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isInDoubt { writer.varint(403, self.isInDoubt ? 1 : 0) }
         if self.hasChangedOptions { writer.varint(400, self.hasChangedOptions ? 1 : 0) }
         if !self.controlFingerprints.isEmpty { let mark = writer.count; for element in self.controlFingerprints.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(161, since: mark) }
         if !self.version.isEmpty { writer.text(160, self.version) }
@@ -6640,5 +6663,101 @@ extension ExecutionCommand.CloseGroup: ProtobufMapped {
     public func write(to writer: inout FieldWriter) {
         if self.highestNumber != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.highestNumber)) }
         if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// Marks the attempts of a run that have begun before the last rewind.
+    public struct DoubtAttempts: Equatable, Sendable {
+        public var run: LogIndex
+
+        public init(run: LogIndex = 0) {
+            self.run = run
+        }
+    }
+}
+
+extension ExecutionCommand.DoubtAttempts: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__DoubtAttempts
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__doubt_attempts__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.DoubtAttempts.run"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// No run has such an attempt that is not marked.
+    public struct EndDoubting: Equatable, Sendable {
+        public var rewoundIndex: LogIndex
+
+        public init(rewoundIndex: LogIndex = 0) {
+            self.rewoundIndex = rewoundIndex
+        }
+    }
+}
+
+extension ExecutionCommand.EndDoubting: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__EndDoubting
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__end_doubting__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            rewoundIndex: try FieldReader.identifier(raw.pointee.rewound_index, "raftoral.engine.EndDoubting.rewound_index"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.rewoundIndex.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.rewoundIndex.rawValue)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// An operator decides about an attempt whose result may be lost.
+    public struct DecideAttempt: Equatable, Sendable {
+        /// Without a workflow id for a standalone activity.
+        public var execution: Optional<Temporal.WorkflowExecution>
+        public var activityID: String
+        public var startedIndex: LogIndex
+        /// False: the run keeps waiting for it.
+        public var retries: Bool
+        public var repeatsLastAttempt: Bool
+
+        public init(execution: Temporal.WorkflowExecution? = nil, activityID: String = "", startedIndex: LogIndex = 0, retries: Bool = false, repeatsLastAttempt: Bool = false) {
+            self.execution = execution
+            self.activityID = activityID
+            self.startedIndex = startedIndex
+            self.retries = retries
+            self.repeatsLastAttempt = repeatsLastAttempt
+        }
+    }
+}
+
+extension ExecutionCommand.DecideAttempt: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__DecideAttempt
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__decide_attempt__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            execution: try FieldReader.message(raw.pointee.execution),
+            activityID: try FieldReader.text(raw.pointee.activity_id, "raftoral.engine.DecideAttempt.activity_id"),
+            startedIndex: try FieldReader.identifier(raw.pointee.started_index, "raftoral.engine.DecideAttempt.started_index"),
+            retries: raw.pointee.retries != 0,
+            repeatsLastAttempt: raw.pointee.repeats_last_attempt != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.repeatsLastAttempt { writer.varint(5, self.repeatsLastAttempt ? 1 : 0) }
+        if self.retries { writer.varint(4, self.retries ? 1 : 0) }
+        if self.startedIndex.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.startedIndex.rawValue)) }
+        if !self.activityID.isEmpty { writer.text(2, self.activityID) }
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }

@@ -64,6 +64,8 @@ extension Method {
         Method("/raftoral.DiagnosisService/GetOverview", role: .reader, audit: .none, namespace: .any, size: .largeAnswer, target: "namespace=1"),
         Method("/raftoral.DiagnosisService/GetWaits", role: .reader, audit: .none, namespace: .existing, size: .largeAnswer, target: "namespace=1"),
         Method("/raftoral.DiagnosisService/ListQueues", role: .reader, audit: .none, namespace: .existing, size: .largeAnswer, target: "namespace=1"),
+        Method("/raftoral.DiagnosisService/ListLostAttempts", role: .reader, audit: .none, namespace: .existing, level: 9, size: .largeAnswer, target: "namespace=1"),
+        Method("/raftoral.DiagnosisService/DecideLostAttempt", role: .operator_, audit: .admin, namespace: .existing, level: 9, target: "namespace=1 workflowId=2 runId=3 activityId=4"),
         Method("/raftoral.DiagnosisService/ResendCallbacks", role: .operator_, audit: .admin, namespace: .existing, level: 8, target: "namespace=1 workflowId=2 runId=3"),
         Method("/raftoral.DiagnosisService/GetFailures", role: .reader, audit: .none, namespace: .existing, size: .largeAnswer, target: "namespace=1"),
         Method("/raftoral.DiagnosisService/SearchWorkflows", role: .reader, audit: .none, namespace: .existing, size: .largeAnswer, target: "namespace=1"),

@@ -29,7 +29,7 @@ public enum WaitReason: ProtobufEnum {
     case held
     /// A message to another shard has no answer, or a parent there does not confirm its child.
     case otherShard
-    /// A child, or the workflow of an operation, will not report its end.
+    /// A child or an operation will not report its end, or an attempt's result may be lost.
     case lost
     /// Only of problems.
     /// an import that is unfinished.
@@ -3057,11 +3057,247 @@ extension GetNodeReportResponse: ProtobufMessage {
     }
 }
 
+public struct ListLostAttemptsRequest: WireMessage {
+    public var namespace: String
+    /// `next_index` of the page before.
+    public var afterIndex: LogIndex
+
+    public init(namespace: String = "", afterIndex: LogIndex = 0) {
+        self.namespace = namespace
+        self.afterIndex = afterIndex
+    }
+}
+
+extension ListLostAttemptsRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__ListLostAttemptsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__list_lost_attempts_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ListLostAttemptsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__list_lost_attempts_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ListLostAttemptsRequest.namespace"),
+            afterIndex: try FieldReader.identifier(raw.pointee.after_index, "raftoral.ListLostAttemptsRequest.after_index"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.afterIndex.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.afterIndex.rawValue)) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct ListLostAttemptsResponse: WireMessage {
+    public var attempts: [LostAttempt]
+    /// 0: this is the last page.
+    public var nextIndex: LogIndex
+    /// The cluster has yet to mark some attempts.
+    public var isSearching: Bool
+
+    public init(attempts: [LostAttempt] = [], nextIndex: LogIndex = 0, isSearching: Bool = false) {
+        self.attempts = attempts
+        self.nextIndex = nextIndex
+        self.isSearching = isSearching
+    }
+}
+
+extension ListLostAttemptsResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__ListLostAttemptsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__list_lost_attempts_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ListLostAttemptsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__list_lost_attempts_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            attempts: try FieldReader.list(raw.pointee.n_attempts, raw.pointee.attempts) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ListLostAttemptsResponse.attempts") },
+            nextIndex: try FieldReader.identifier(raw.pointee.next_index, "raftoral.ListLostAttemptsResponse.next_index"),
+            isSearching: raw.pointee.is_searching != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.isSearching { writer.varint(3, self.isSearching ? 1 : 0) }
+        if self.nextIndex.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nextIndex.rawValue)) }
+        for element in self.attempts.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
+    }
+}
+
+public struct LostAttempt: WireMessage {
+    /// Empty for a standalone activity.
+    public var workflowID: String
+    public var runUUID: String
+    public var activityID: String
+    public var activityType: String
+    public var attempt: Int32
+    /// The retry policy allows no further one.
+    public var isLast: Bool
+    public var startedMilliseconds: Int64
+    public var worker: String
+    public var runIndex: LogIndex
+    public var startedIndex: LogIndex
+
+    public init(workflowID: String = "", runUUID: String = "", activityID: String = "", activityType: String = "", attempt: Int32 = 0, isLast: Bool = false, startedMilliseconds: Int64 = 0, worker: String = "", runIndex: LogIndex = 0, startedIndex: LogIndex = 0) {
+        self.workflowID = workflowID
+        self.runUUID = runUUID
+        self.activityID = activityID
+        self.activityType = activityType
+        self.attempt = attempt
+        self.isLast = isLast
+        self.startedMilliseconds = startedMilliseconds
+        self.worker = worker
+        self.runIndex = runIndex
+        self.startedIndex = startedIndex
+    }
+}
+
+extension LostAttempt: ProtobufMessage {
+    public typealias Raw = Raftoral__LostAttempt
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__lost_attempt__init(raw) }
+    public static var protobufName: StaticString { "raftoral.LostAttempt" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__lost_attempt__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.LostAttempt.workflow_id"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.LostAttempt.run_uuid"),
+            activityID: try FieldReader.text(raw.pointee.activity_id, "raftoral.LostAttempt.activity_id"),
+            activityType: try FieldReader.text(raw.pointee.activity_type, "raftoral.LostAttempt.activity_type"),
+            attempt: raw.pointee.attempt,
+            isLast: raw.pointee.is_last != 0,
+            startedMilliseconds: raw.pointee.started_milliseconds,
+            worker: try FieldReader.text(raw.pointee.worker, "raftoral.LostAttempt.worker"),
+            runIndex: try FieldReader.identifier(raw.pointee.run_index, "raftoral.LostAttempt.run_index"),
+            startedIndex: try FieldReader.identifier(raw.pointee.started_index, "raftoral.LostAttempt.started_index"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.startedIndex.rawValue != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.startedIndex.rawValue)) }
+        if self.runIndex.rawValue != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.runIndex.rawValue)) }
+        if !self.worker.isEmpty { writer.text(8, self.worker) }
+        if self.startedMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.startedMilliseconds)) }
+        if self.isLast { writer.varint(6, self.isLast ? 1 : 0) }
+        if self.attempt != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.attempt)) }
+        if !self.activityType.isEmpty { writer.text(4, self.activityType) }
+        if !self.activityID.isEmpty { writer.text(3, self.activityID) }
+        if !self.runUUID.isEmpty { writer.text(2, self.runUUID) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
+    }
+}
+
+public struct DecideLostAttemptRequest: WireMessage {
+    public var namespace: String
+    /// As the list has them.
+    public var workflowID: String
+    public var runUUID: String
+    public var activityID: String
+    public var startedIndex: LogIndex
+    public var retries: Bool
+    /// Without it, the retry of a last attempt is refused.
+    public var repeatsLastAttempt: Bool
+
+    public init(namespace: String = "", workflowID: String = "", runUUID: String = "", activityID: String = "", startedIndex: LogIndex = 0, retries: Bool = false, repeatsLastAttempt: Bool = false) {
+        self.namespace = namespace
+        self.workflowID = workflowID
+        self.runUUID = runUUID
+        self.activityID = activityID
+        self.startedIndex = startedIndex
+        self.retries = retries
+        self.repeatsLastAttempt = repeatsLastAttempt
+    }
+}
+
+extension DecideLostAttemptRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__DecideLostAttemptRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__decide_lost_attempt_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DecideLostAttemptRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__decide_lost_attempt_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.DecideLostAttemptRequest.namespace"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.DecideLostAttemptRequest.workflow_id"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.DecideLostAttemptRequest.run_uuid"),
+            activityID: try FieldReader.text(raw.pointee.activity_id, "raftoral.DecideLostAttemptRequest.activity_id"),
+            startedIndex: try FieldReader.identifier(raw.pointee.started_index, "raftoral.DecideLostAttemptRequest.started_index"),
+            retries: raw.pointee.retries != 0,
+            repeatsLastAttempt: raw.pointee.repeats_last_attempt != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.repeatsLastAttempt { writer.varint(7, self.repeatsLastAttempt ? 1 : 0) }
+        if self.retries { writer.varint(6, self.retries ? 1 : 0) }
+        if self.startedIndex.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.startedIndex.rawValue)) }
+        if !self.activityID.isEmpty { writer.text(4, self.activityID) }
+        if !self.runUUID.isEmpty { writer.text(3, self.runUUID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct DecideLostAttemptResponse: WireMessage {
+    public init() {
+    }
+}
+
+extension DecideLostAttemptResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__DecideLostAttemptResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__decide_lost_attempt_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DecideLostAttemptResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__decide_lost_attempt_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+    }
+}
+
 /// The paths of `raftoral.DiagnosisService`.
 public enum DiagnosisServicePath {
     public static let getOverview = "/raftoral.DiagnosisService/GetOverview"
     public static let getWaits = "/raftoral.DiagnosisService/GetWaits"
     public static let listQueues = "/raftoral.DiagnosisService/ListQueues"
+    public static let listLostAttempts = "/raftoral.DiagnosisService/ListLostAttempts"
+    public static let decideLostAttempt = "/raftoral.DiagnosisService/DecideLostAttempt"
     public static let resendCallbacks = "/raftoral.DiagnosisService/ResendCallbacks"
     public static let getFailures = "/raftoral.DiagnosisService/GetFailures"
     public static let searchWorkflows = "/raftoral.DiagnosisService/SearchWorkflows"
@@ -3086,6 +3322,18 @@ extension GetWaitsRequest: MethodRequest {
 extension ListQueuesRequest: MethodRequest {
     package typealias Answer = ListQueuesResponse
     package static var methodPath: String { DiagnosisServicePath.listQueues }
+    package var requestedNamespace: String { namespace }
+}
+
+extension ListLostAttemptsRequest: MethodRequest {
+    package typealias Answer = ListLostAttemptsResponse
+    package static var methodPath: String { DiagnosisServicePath.listLostAttempts }
+    package var requestedNamespace: String { namespace }
+}
+
+extension DecideLostAttemptRequest: MethodRequest {
+    package typealias Answer = DecideLostAttemptResponse
+    package static var methodPath: String { DiagnosisServicePath.decideLostAttempt }
     package var requestedNamespace: String { namespace }
 }
 

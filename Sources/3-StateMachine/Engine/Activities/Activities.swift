@@ -145,6 +145,7 @@ package struct ActivityPart: RunPart {
             if $0.identity.isEmpty, rules.fillsAllFields { $0.identity = heartbeat.identity }
             $0.heartbeatDetails = heartbeat.details
             $0.heartbeatMilliseconds = now
+            $0.isInDoubt = false
         }
         if run.kind == .activity { run.standaloneActivity.countHeartbeat(at: change.now) }
         return .heartbeat(
@@ -262,6 +263,7 @@ package struct ActivityPart: RunPart {
         if activity.clearsHeartbeat { activity.heartbeatDetails = [] }
         activity.clearsHeartbeat = false
         activity.isReset = false
+        activity.isInDoubt = false
         run.slot.free(activity.slot)
         (activity.startedIndex, activity.slot) = (0, nil)
         activity.isQueued = false
@@ -308,7 +310,9 @@ package struct ActivityPart: RunPart {
         }
         let isExact = change.rules.reportsTimeoutsExactly
         var failure = Temporal.Failure(
-            message: "activity \(timeout.title) timeout", source: "Server",
+            message: "activity \(timeout.title) timeout"
+                + (activity.isInDoubt ? ": the attempt's result may have been lost when time went back" : ""),
+            source: "Server",
             failureInfo: .timeoutFailureInfo(
                 .init(timeoutType: timeout, lastHeartbeatDetails: activity.heartbeatDetails)))
         let givingUp =

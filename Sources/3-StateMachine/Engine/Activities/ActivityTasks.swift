@@ -93,7 +93,7 @@ extension ActivityPart {
     func takeBack(_ token: TaskToken, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let index = try attemptIndex(ActivityTarget(token: token), change.rules)
         run.slot.free(self[index].slot)
-        modify(index) { ($0.startedIndex, $0.slot) = (0, nil) }
+        modify(index) { ($0.startedIndex, $0.slot, $0.isInDoubt) = (0, nil, false) }
         let requestedID = self[index].cancelRequestedEventID
         if requestedID > 0 {
             reached("a returned activity has been cancelled meanwhile")

@@ -14,6 +14,8 @@ extension ActivityPart {
         }
         return chosen.map { $0.wait($0.isWaiting ? .queuedActivity : $0.pause == nil ? .activity : .paused) }
     }
+
+    var waitForLostResult: Wait? { isEmpty ? nil : open.first(where: \.isInDoubt)?.wait(.lost) }
 }
 
 extension PendingActivity {
@@ -26,6 +28,7 @@ extension PendingActivity {
                 ? attemptMilliseconds : pause?.milliseconds ?? scheduledMilliseconds,
             untilMilliseconds: isQueued || pause != nil ? 0 : attemptMilliseconds, name: attributes.activityType.name,
             activityID: attributes.activityID, attempt: attempt)
+        if kind == .lost { wait.cause = Wait.result }
         guard kind == .activityFails else { return wait }
         wait.failingActivity = wait.name
         wait.message = failure?.message.shortened(to: Trouble.messageByteCountMax) ?? ""

@@ -25,6 +25,7 @@ package struct Wait: Sendable {
     package static let timeout = "timeout"
     package static let codec = "codec"
     package static let runningLimit = "running workflows"
+    package static let result = "result"
     package static let parent = "parent"
     package static let message = "message"
 
@@ -77,7 +78,7 @@ extension Execution {
             return Wait(
                 kind: .workflowPaused, queue: queue, sinceMilliseconds: pause.milliseconds, message: pause.reason)
         }
-        if let wait = trouble.wait(in: queue) { return wait }
+        if let wait = activities.waitForLostResult ?? trouble.wait(in: queue) { return wait }
         if waitsForLimit, let wanted = slot.own {
             return Wait(
                 kind: .admission, queue: queue, cause: Wait.runningLimit, sinceMilliseconds: wanted.waitingMilliseconds,

@@ -90,6 +90,9 @@ extension ExecutionCommand {
         case .forgetUpdate(let command): type(of: command).requiredLevel
         case .settleWaits(let command): type(of: command).requiredLevel
         case .closeGroup(let command): type(of: command).requiredLevel
+        case .doubtAttempts(let command): type(of: command).requiredLevel
+        case .endDoubting(let command): type(of: command).requiredLevel
+        case .decideAttempt(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -177,6 +180,9 @@ extension ExecutionCommand {
         case .forgetUpdate(let command): command.runTarget
         case .settleWaits(let command): command.runTarget
         case .closeGroup(let command): command.runTarget
+        case .doubtAttempts(let command): command.runTarget
+        case .endDoubting(let command): command.runTarget
+        case .decideAttempt(let command): command.runTarget
         }
     }
     var needsNamespace: Bool {
@@ -264,6 +270,9 @@ extension ExecutionCommand {
         case .forgetUpdate(let command): command.needsNamespace
         case .settleWaits(let command): command.needsNamespace
         case .closeGroup(let command): command.needsNamespace
+        case .doubtAttempts(let command): command.needsNamespace
+        case .endDoubting(let command): command.needsNamespace
+        case .decideAttempt(let command): command.needsNamespace
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -351,6 +360,9 @@ extension ExecutionCommand {
         case .forgetUpdate(let command): command.receivers(from: run)
         case .settleWaits(let command): command.receivers(from: run)
         case .closeGroup(let command): command.receivers(from: run)
+        case .doubtAttempts(let command): command.receivers(from: run)
+        case .endDoubting(let command): command.receivers(from: run)
+        case .decideAttempt(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -438,6 +450,9 @@ extension ExecutionCommand {
         case .forgetUpdate(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .settleWaits(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .closeGroup(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .doubtAttempts(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .endDoubting(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .decideAttempt(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -525,6 +540,9 @@ extension ExecutionCommand {
         case .forgetUpdate(let command): command.expectedTasks
         case .settleWaits(let command): command.expectedTasks
         case .closeGroup(let command): command.expectedTasks
+        case .doubtAttempts(let command): command.expectedTasks
+        case .endDoubting(let command): command.expectedTasks
+        case .decideAttempt(let command): command.expectedTasks
         }
     }
     package var traits: CommandTraits {
@@ -612,6 +630,9 @@ extension ExecutionCommand {
         case .forgetUpdate(let command): command.traits
         case .settleWaits(let command): command.traits
         case .closeGroup(let command): command.traits
+        case .doubtAttempts(let command): command.traits
+        case .endDoubting(let command): command.traits
+        case .decideAttempt(let command): command.traits
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -699,6 +720,9 @@ extension ExecutionCommand {
         case .forgetUpdate(let command): try command.apply(in: engine, &change)
         case .settleWaits(let command): try command.apply(in: engine, &change)
         case .closeGroup(let command): try command.apply(in: engine, &change)
+        case .doubtAttempts(let command): try command.apply(in: engine, &change)
+        case .endDoubting(let command): try command.apply(in: engine, &change)
+        case .decideAttempt(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil, followsTimeGap: Bool = false) -> Self {
@@ -949,5 +973,14 @@ extension ExecutionCommand {
     }
     @inlinable package static func closeGroup(groupID: GroupID = 0, highestNumber: UInt32 = 0) -> Self {
         .closeGroup(.init(groupID: groupID, highestNumber: highestNumber))
+    }
+    @inlinable package static func doubtAttempts(run: LogIndex = 0) -> Self {
+        .doubtAttempts(.init(run: run))
+    }
+    @inlinable package static func endDoubting(rewoundIndex: LogIndex = 0) -> Self {
+        .endDoubting(.init(rewoundIndex: rewoundIndex))
+    }
+    @inlinable package static func decideAttempt(execution: Temporal.WorkflowExecution? = nil, activityID: String = "", startedIndex: LogIndex = 0, retries: Bool = false, repeatsLastAttempt: Bool = false) -> Self {
+        .decideAttempt(.init(execution: execution, activityID: activityID, startedIndex: startedIndex, retries: retries, repeatsLastAttempt: repeatsLastAttempt))
     }
 }

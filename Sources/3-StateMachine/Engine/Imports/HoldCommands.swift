@@ -94,6 +94,7 @@ extension ExecutionCommand.ReleaseRun: TransferCommand {
         engine.imports.didEnd(hold, isReleased: true)
         engine.update(run, &change) { run, change in
             if hold.stage != .exported { settle(run, in: engine, at: change.now) }
+            if hold.stage == .copied, change.rules.doubtsAttempts { run.activities.doubt(before: change.index) }
             run.hold.release(&change)
         }
         return .done

@@ -49,7 +49,10 @@ extension ExecutionCommand.Advance: AnyLevelCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard let run = engine.lookUp(.index(run)) else { return .done }
         change.lookup = former.map { .found($0) }
-        engine.update(run, &change) { $0.advance(&$1) }
+        engine.update(run, &change) { run, change in
+            engine.doubtAttempts(of: run)
+            run.advance(&change)
+        }
         return .done
     }
 }

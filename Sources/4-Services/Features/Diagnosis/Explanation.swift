@@ -135,6 +135,9 @@ struct Explanation {
         case .messageLimit:
             return "\(type) waits for a signal or an update, but has reached the limit of \(group.cause) for one run."
         case .held: return ofHold.summary
+        case .lost where group.cause == Wait.result:
+            return
+                "The result of an attempt of activity \(name) may be lost, because time has gone back since its start."
         case .lost:
             return
                 "\(type) waits for the \(group.cause) \"\(name)\", which a restore, a recovery or an import has lost."
@@ -189,6 +192,9 @@ struct Explanation {
             return
                 "Cancel, reset or terminate these workflows. Change their code to continue as new before it reaches the limit."
         case .held: return ofHold.remedy
+        case .lost where group.cause == Wait.result:
+            return
+                "'raftoral activity lost' lists these attempts, and retries them. Otherwise they wait for their workers or timeouts."
         case .lost:
             return
                 "Find out whether it has done its work. Then reset the workflow to before its start, or terminate the workflow."

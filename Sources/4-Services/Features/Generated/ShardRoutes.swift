@@ -23,6 +23,8 @@ extension Shards {
         merge(GetNamespaceUsageRequest.self)
         spread(GetWaitsRequest.self)
         merge(ListQueuesRequest.self)
+        merge(ListLostAttemptsRequest.self)
+        locate(DecideLostAttemptRequest.self) { !$0.workflowID.isEmpty ? $0.workflowID : $0.activityID }
         spread(ResendCallbacksRequest.self)
         spread(GetFailuresRequest.self)
         merge(SearchWorkflowsRequest.self)

@@ -89,3 +89,12 @@ extension CountAnswer {
         return try Self(decoding: sum.encoded())
     }
 }
+
+extension ListLostAttemptsResponse: MergedAnswer {
+    /// All shards continue after the lowest index that any has reached.
+    static func merge(_ shards: [Self]) -> Self {
+        if shards.contains(where: \.isSearching) { return Self(isSearching: true) }
+        let next = shards.map(\.nextIndex).filter { $0 > 0 }.min() ?? 0
+        return Self(attempts: shards.flatMap(\.attempts).filter { $0.runIndex <= next }, nextIndex: next)
+    }
+}

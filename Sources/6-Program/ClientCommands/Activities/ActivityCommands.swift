@@ -12,7 +12,7 @@ package struct ActivityCommand: NamedCommand {
             "With --workflow, the commands pause, unpause, reset and update act on the activities of that workflow.",
         subcommands: [
             Start.self, Result.self, Describe.self, List.self, Count.self, Cancel.self, Terminate.self, Pause.self,
-            Unpause.self, Reset.self, Update.self, Delete.self,
+            Unpause.self, Reset.self, Update.self, Delete.self, Lost.self,
         ])
 
     struct Target: ArgumentGroup {

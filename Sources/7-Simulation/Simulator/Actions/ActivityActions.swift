@@ -1,3 +1,4 @@
+import RaftoralMessages
 import RaftoralAuditor
 import RaftoralBase
 import RaftoralEngine
@@ -8,6 +9,16 @@ import RaftoralTemporalMessages
 extension Action {
     static let ofActivities: [Action] = [
         client("pauseActivities", .controls, [.id], pauseActivities),
+        client("decideLost", .controls, weight: 1, [.word(["retrying", "dismissing"])]) { clients, step in
+            let page = try? await clients.caller.send(ListLostAttemptsRequest(namespace: defaultNamespace)).get()
+            for lost in page?.attempts ?? [] {
+                clients.auditor.willRestartActivities(of: lost.workflowID)
+                let request = DecideLostAttemptRequest(
+                    namespace: defaultNamespace, workflowID: lost.workflowID, runUUID: lost.runUUID,
+                    activityID: lost.activityID, startedIndex: lost.startedIndex, retries: step[0] == "retrying")
+                await clients.write(request, step)
+            }
+        },
         client("controlActivities", .controls, weight: 3, [.id, .word(["unpausing", "resetting", "changing"])]) {
             clients, step in
             let run = Temporal.WorkflowExecution(workflowID: clients.workflowID(step))

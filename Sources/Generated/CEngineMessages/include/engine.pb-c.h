@@ -147,6 +147,9 @@ typedef struct Raftoral__Engine__PendingTimer Raftoral__Engine__PendingTimer;
 typedef struct Raftoral__Engine__Partner Raftoral__Engine__Partner;
 typedef struct Raftoral__Engine__SettleWaits Raftoral__Engine__SettleWaits;
 typedef struct Raftoral__Engine__CloseGroup Raftoral__Engine__CloseGroup;
+typedef struct Raftoral__Engine__DoubtAttempts Raftoral__Engine__DoubtAttempts;
+typedef struct Raftoral__Engine__EndDoubting Raftoral__Engine__EndDoubting;
+typedef struct Raftoral__Engine__DecideAttempt Raftoral__Engine__DecideAttempt;
 
 
 /* --- enums --- */
@@ -317,7 +320,10 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_SPLIT = 211,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_FORGET_UPDATE = 400,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_SETTLE_WAITS = 401,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CLOSE_GROUP = 402
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CLOSE_GROUP = 402,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DOUBT_ATTEMPTS = 403,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_DOUBTING = 404,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DECIDE_ATTEMPT = 405
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -593,6 +599,9 @@ struct  Raftoral__Engine__ExecutionCommand
     Raftoral__Engine__ForgetUpdate *forget_update;
     Raftoral__Engine__SettleWaits *settle_waits;
     Raftoral__Engine__CloseGroup *close_group;
+    Raftoral__Engine__DoubtAttempts *doubt_attempts;
+    Raftoral__Engine__EndDoubting *end_doubting;
+    Raftoral__Engine__DecideAttempt *decide_attempt;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -842,10 +851,14 @@ struct  Raftoral__Engine__MachineState
    */
   size_t n_closed_group_ids;
   uint64_t *closed_group_ids;
+  /*
+   * the attempts from before this rewind are marked, or it has lost nothing
+   */
+  uint64_t doubted_index;
 };
 #define RAFTORAL__ENGINE__MACHINE_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__machine_state__descriptor) \
-    , 0, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0,NULL }
+    , 0, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0,NULL, 0 }
 
 
 /*
@@ -3514,10 +3527,14 @@ struct  Raftoral__Engine__PendingActivity
    * an operator has changed `attributes`
    */
   protobuf_c_boolean has_changed_options;
+  /*
+   * the result of the started attempt may be lost
+   */
+  protobuf_c_boolean is_in_doubt;
 };
 #define RAFTORAL__ENGINE__PENDING_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_activity__descriptor) \
-    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, 0,NULL, 0 }
+    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0 }
 
 
 struct  Raftoral__Engine__ActivityPause
@@ -3617,6 +3634,55 @@ struct  Raftoral__Engine__CloseGroup
 #define RAFTORAL__ENGINE__CLOSE_GROUP__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__close_group__descriptor) \
     , 0, 0 }
+
+
+/*
+ * Marks the attempts of a run that have begun before the last rewind.
+ */
+struct  Raftoral__Engine__DoubtAttempts
+{
+  ProtobufCMessage base;
+  uint64_t run;
+};
+#define RAFTORAL__ENGINE__DOUBT_ATTEMPTS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__doubt_attempts__descriptor) \
+    , 0 }
+
+
+/*
+ * No run has such an attempt that is not marked.
+ */
+struct  Raftoral__Engine__EndDoubting
+{
+  ProtobufCMessage base;
+  uint64_t rewound_index;
+};
+#define RAFTORAL__ENGINE__END_DOUBTING__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__end_doubting__descriptor) \
+    , 0 }
+
+
+/*
+ * An operator decides about an attempt whose result may be lost.
+ */
+struct  Raftoral__Engine__DecideAttempt
+{
+  ProtobufCMessage base;
+  /*
+   * without a workflow id for a standalone activity
+   */
+  Temporal__Api__Common__V1__WorkflowExecution *execution;
+  char *activity_id;
+  uint64_t started_index;
+  /*
+   * false: the run keeps waiting for it
+   */
+  protobuf_c_boolean retries;
+  protobuf_c_boolean repeats_last_attempt;
+};
+#define RAFTORAL__ENGINE__DECIDE_ATTEMPT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__decide_attempt__descriptor) \
+    , NULL, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 /* Raftoral__Engine__ExecutionCommand methods */
@@ -5730,6 +5796,63 @@ Raftoral__Engine__CloseGroup *
 void   raftoral__engine__close_group__free_unpacked
                      (Raftoral__Engine__CloseGroup *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__DoubtAttempts methods */
+void   raftoral__engine__doubt_attempts__init
+                     (Raftoral__Engine__DoubtAttempts         *message);
+size_t raftoral__engine__doubt_attempts__get_packed_size
+                     (const Raftoral__Engine__DoubtAttempts   *message);
+size_t raftoral__engine__doubt_attempts__pack
+                     (const Raftoral__Engine__DoubtAttempts   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__doubt_attempts__pack_to_buffer
+                     (const Raftoral__Engine__DoubtAttempts   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__DoubtAttempts *
+       raftoral__engine__doubt_attempts__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__doubt_attempts__free_unpacked
+                     (Raftoral__Engine__DoubtAttempts *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__EndDoubting methods */
+void   raftoral__engine__end_doubting__init
+                     (Raftoral__Engine__EndDoubting         *message);
+size_t raftoral__engine__end_doubting__get_packed_size
+                     (const Raftoral__Engine__EndDoubting   *message);
+size_t raftoral__engine__end_doubting__pack
+                     (const Raftoral__Engine__EndDoubting   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__end_doubting__pack_to_buffer
+                     (const Raftoral__Engine__EndDoubting   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__EndDoubting *
+       raftoral__engine__end_doubting__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__end_doubting__free_unpacked
+                     (Raftoral__Engine__EndDoubting *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__DecideAttempt methods */
+void   raftoral__engine__decide_attempt__init
+                     (Raftoral__Engine__DecideAttempt         *message);
+size_t raftoral__engine__decide_attempt__get_packed_size
+                     (const Raftoral__Engine__DecideAttempt   *message);
+size_t raftoral__engine__decide_attempt__pack
+                     (const Raftoral__Engine__DecideAttempt   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__decide_attempt__pack_to_buffer
+                     (const Raftoral__Engine__DecideAttempt   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__DecideAttempt *
+       raftoral__engine__decide_attempt__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__decide_attempt__free_unpacked
+                     (Raftoral__Engine__DecideAttempt *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Engine__ExecutionCommand_Closure)
@@ -6083,6 +6206,15 @@ typedef void (*Raftoral__Engine__SettleWaits_Closure)
 typedef void (*Raftoral__Engine__CloseGroup_Closure)
                  (const Raftoral__Engine__CloseGroup *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__DoubtAttempts_Closure)
+                 (const Raftoral__Engine__DoubtAttempts *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__EndDoubting_Closure)
+                 (const Raftoral__Engine__EndDoubting *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__DecideAttempt_Closure)
+                 (const Raftoral__Engine__DecideAttempt *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -6213,6 +6345,9 @@ extern const ProtobufCMessageDescriptor raftoral__engine__pending_timer__descrip
 extern const ProtobufCMessageDescriptor raftoral__engine__partner__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__settle_waits__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__close_group__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__doubt_attempts__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__end_doubting__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__decide_attempt__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -68,6 +68,11 @@ typedef struct Raftoral__PolledQueue Raftoral__PolledQueue;
 typedef struct Raftoral__QueueVersions Raftoral__QueueVersions;
 typedef struct Raftoral__GetNodeReportRequest Raftoral__GetNodeReportRequest;
 typedef struct Raftoral__GetNodeReportResponse Raftoral__GetNodeReportResponse;
+typedef struct Raftoral__ListLostAttemptsRequest Raftoral__ListLostAttemptsRequest;
+typedef struct Raftoral__ListLostAttemptsResponse Raftoral__ListLostAttemptsResponse;
+typedef struct Raftoral__LostAttempt Raftoral__LostAttempt;
+typedef struct Raftoral__DecideLostAttemptRequest Raftoral__DecideLostAttemptRequest;
+typedef struct Raftoral__DecideLostAttemptResponse Raftoral__DecideLostAttemptResponse;
 
 
 /* --- enums --- */
@@ -113,7 +118,7 @@ typedef enum _Raftoral__WaitReason {
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_OTHER_SHARD = 170,
   /*
-   * a child, or the workflow of an operation, will not report its end
+   * a child or an operation will not report its end, or an attempt's result may be lost
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_LOST = 171,
   /*
@@ -1540,6 +1545,95 @@ struct  Raftoral__GetNodeReportResponse
     , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, 0, (char *)protobuf_c_empty_string }
 
 
+struct  Raftoral__ListLostAttemptsRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  /*
+   * `next_index` of the page before
+   */
+  uint64_t after_index;
+};
+#define RAFTORAL__LIST_LOST_ATTEMPTS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__list_lost_attempts_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__ListLostAttemptsResponse
+{
+  ProtobufCMessage base;
+  size_t n_attempts;
+  Raftoral__LostAttempt **attempts;
+  /*
+   * 0: this is the last page
+   */
+  uint64_t next_index;
+  /*
+   * the cluster has yet to mark some attempts
+   */
+  protobuf_c_boolean is_searching;
+};
+#define RAFTORAL__LIST_LOST_ATTEMPTS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__list_lost_attempts_response__descriptor) \
+    , 0,NULL, 0, 0 }
+
+
+struct  Raftoral__LostAttempt
+{
+  ProtobufCMessage base;
+  /*
+   * empty for a standalone activity
+   */
+  char *workflow_id;
+  char *run_uuid;
+  char *activity_id;
+  char *activity_type;
+  int32_t attempt;
+  /*
+   * the retry policy allows no further one
+   */
+  protobuf_c_boolean is_last;
+  int64_t started_milliseconds;
+  char *worker;
+  uint64_t run_index;
+  uint64_t started_index;
+};
+#define RAFTORAL__LOST_ATTEMPT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__lost_attempt__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+struct  Raftoral__DecideLostAttemptRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  /*
+   * As the list has them.
+   */
+  char *workflow_id;
+  char *run_uuid;
+  char *activity_id;
+  uint64_t started_index;
+  protobuf_c_boolean retries;
+  /*
+   * without it, the retry of a last attempt is refused
+   */
+  protobuf_c_boolean repeats_last_attempt;
+};
+#define RAFTORAL__DECIDE_LOST_ATTEMPT_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__decide_lost_attempt_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
+
+
+struct  Raftoral__DecideLostAttemptResponse
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__DECIDE_LOST_ATTEMPT_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__decide_lost_attempt_response__descriptor) \
+     }
+
+
 /* Raftoral__GetOverviewRequest methods */
 void   raftoral__get_overview_request__init
                      (Raftoral__GetOverviewRequest         *message);
@@ -2547,6 +2641,101 @@ Raftoral__GetNodeReportResponse *
 void   raftoral__get_node_report_response__free_unpacked
                      (Raftoral__GetNodeReportResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__ListLostAttemptsRequest methods */
+void   raftoral__list_lost_attempts_request__init
+                     (Raftoral__ListLostAttemptsRequest         *message);
+size_t raftoral__list_lost_attempts_request__get_packed_size
+                     (const Raftoral__ListLostAttemptsRequest   *message);
+size_t raftoral__list_lost_attempts_request__pack
+                     (const Raftoral__ListLostAttemptsRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__list_lost_attempts_request__pack_to_buffer
+                     (const Raftoral__ListLostAttemptsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ListLostAttemptsRequest *
+       raftoral__list_lost_attempts_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__list_lost_attempts_request__free_unpacked
+                     (Raftoral__ListLostAttemptsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__ListLostAttemptsResponse methods */
+void   raftoral__list_lost_attempts_response__init
+                     (Raftoral__ListLostAttemptsResponse         *message);
+size_t raftoral__list_lost_attempts_response__get_packed_size
+                     (const Raftoral__ListLostAttemptsResponse   *message);
+size_t raftoral__list_lost_attempts_response__pack
+                     (const Raftoral__ListLostAttemptsResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__list_lost_attempts_response__pack_to_buffer
+                     (const Raftoral__ListLostAttemptsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ListLostAttemptsResponse *
+       raftoral__list_lost_attempts_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__list_lost_attempts_response__free_unpacked
+                     (Raftoral__ListLostAttemptsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__LostAttempt methods */
+void   raftoral__lost_attempt__init
+                     (Raftoral__LostAttempt         *message);
+size_t raftoral__lost_attempt__get_packed_size
+                     (const Raftoral__LostAttempt   *message);
+size_t raftoral__lost_attempt__pack
+                     (const Raftoral__LostAttempt   *message,
+                      uint8_t             *out);
+size_t raftoral__lost_attempt__pack_to_buffer
+                     (const Raftoral__LostAttempt   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__LostAttempt *
+       raftoral__lost_attempt__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__lost_attempt__free_unpacked
+                     (Raftoral__LostAttempt *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__DecideLostAttemptRequest methods */
+void   raftoral__decide_lost_attempt_request__init
+                     (Raftoral__DecideLostAttemptRequest         *message);
+size_t raftoral__decide_lost_attempt_request__get_packed_size
+                     (const Raftoral__DecideLostAttemptRequest   *message);
+size_t raftoral__decide_lost_attempt_request__pack
+                     (const Raftoral__DecideLostAttemptRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__decide_lost_attempt_request__pack_to_buffer
+                     (const Raftoral__DecideLostAttemptRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__DecideLostAttemptRequest *
+       raftoral__decide_lost_attempt_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__decide_lost_attempt_request__free_unpacked
+                     (Raftoral__DecideLostAttemptRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__DecideLostAttemptResponse methods */
+void   raftoral__decide_lost_attempt_response__init
+                     (Raftoral__DecideLostAttemptResponse         *message);
+size_t raftoral__decide_lost_attempt_response__get_packed_size
+                     (const Raftoral__DecideLostAttemptResponse   *message);
+size_t raftoral__decide_lost_attempt_response__pack
+                     (const Raftoral__DecideLostAttemptResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__decide_lost_attempt_response__pack_to_buffer
+                     (const Raftoral__DecideLostAttemptResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__DecideLostAttemptResponse *
+       raftoral__decide_lost_attempt_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__decide_lost_attempt_response__free_unpacked
+                     (Raftoral__DecideLostAttemptResponse *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__GetOverviewRequest_Closure)
@@ -2708,6 +2897,21 @@ typedef void (*Raftoral__GetNodeReportRequest_Closure)
 typedef void (*Raftoral__GetNodeReportResponse_Closure)
                  (const Raftoral__GetNodeReportResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__ListLostAttemptsRequest_Closure)
+                 (const Raftoral__ListLostAttemptsRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__ListLostAttemptsResponse_Closure)
+                 (const Raftoral__ListLostAttemptsResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__LostAttempt_Closure)
+                 (const Raftoral__LostAttempt *message,
+                  void *closure_data);
+typedef void (*Raftoral__DecideLostAttemptRequest_Closure)
+                 (const Raftoral__DecideLostAttemptRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__DecideLostAttemptResponse_Closure)
+                 (const Raftoral__DecideLostAttemptResponse *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -2727,6 +2931,14 @@ struct Raftoral__DiagnosisService_Service
                       const Raftoral__ListQueuesRequest *input,
                       Raftoral__ListQueuesResponse_Closure closure,
                       void *closure_data);
+  void (*list_lost_attempts)(Raftoral__DiagnosisService_Service *service,
+                             const Raftoral__ListLostAttemptsRequest *input,
+                             Raftoral__ListLostAttemptsResponse_Closure closure,
+                             void *closure_data);
+  void (*decide_lost_attempt)(Raftoral__DiagnosisService_Service *service,
+                              const Raftoral__DecideLostAttemptRequest *input,
+                              Raftoral__DecideLostAttemptResponse_Closure closure,
+                              void *closure_data);
   void (*resend_callbacks)(Raftoral__DiagnosisService_Service *service,
                            const Raftoral__ResendCallbacksRequest *input,
                            Raftoral__ResendCallbacksResponse_Closure closure,
@@ -2766,6 +2978,8 @@ void raftoral__diagnosis_service__init (Raftoral__DiagnosisService_Service *serv
       function_prefix__ ## get_overview,\
       function_prefix__ ## get_waits,\
       function_prefix__ ## list_queues,\
+      function_prefix__ ## list_lost_attempts,\
+      function_prefix__ ## decide_lost_attempt,\
       function_prefix__ ## resend_callbacks,\
       function_prefix__ ## get_failures,\
       function_prefix__ ## search_workflows,\
@@ -2785,6 +2999,14 @@ void raftoral__diagnosis_service__list_queues(ProtobufCService *service,
                                               const Raftoral__ListQueuesRequest *input,
                                               Raftoral__ListQueuesResponse_Closure closure,
                                               void *closure_data);
+void raftoral__diagnosis_service__list_lost_attempts(ProtobufCService *service,
+                                                     const Raftoral__ListLostAttemptsRequest *input,
+                                                     Raftoral__ListLostAttemptsResponse_Closure closure,
+                                                     void *closure_data);
+void raftoral__diagnosis_service__decide_lost_attempt(ProtobufCService *service,
+                                                      const Raftoral__DecideLostAttemptRequest *input,
+                                                      Raftoral__DecideLostAttemptResponse_Closure closure,
+                                                      void *closure_data);
 void raftoral__diagnosis_service__resend_callbacks(ProtobufCService *service,
                                                    const Raftoral__ResendCallbacksRequest *input,
                                                    Raftoral__ResendCallbacksResponse_Closure closure,
@@ -2939,6 +3161,11 @@ extern const ProtobufCMessageDescriptor raftoral__polled_queue__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__queue_versions__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_node_report_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_node_report_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__list_lost_attempts_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__list_lost_attempts_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__lost_attempt__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__decide_lost_attempt_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__decide_lost_attempt_response__descriptor;
 extern const ProtobufCServiceDescriptor raftoral__diagnosis_service__descriptor;
 extern const ProtobufCServiceDescriptor raftoral__repair_service__descriptor;
 

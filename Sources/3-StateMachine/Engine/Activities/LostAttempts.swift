@@ -1,0 +1,81 @@
+import RaftoralEngineMessages
+import RaftoralBase
+import RaftoralTemporalMessages
+
+// When time goes back, a worker may have reported an attempt to the lost part of the log, and will not do so again. Such an attempt is
+// in doubt until its worker is heard, an operator decides, or it times out.
+
+extension ExecutionMachine {
+    /// - Parameter isLossless: the group had stopped for a planned switch.
+    package func rewind(to index: LogIndex, isLossless: Bool) {
+        if isLossless, rules.doubtsAttempts, doubtedIndex == rewoundIndex { doubtedIndex = index }
+        rewoundIndex = index
+    }
+
+    /// The leader has yet to go through the runs from before the last rewind.
+    package var isDoubting: Bool { doubtedIndex < rewoundIndex && rules.doubtsAttempts }
+
+    /// Call it before an attempt may time out, which may be earlier than the leader gets to its run.
+    func doubtAttempts(of run: Execution) {
+        if isDoubting, run.id.index < rewoundIndex { run.activities.doubt(before: rewoundIndex) }
+    }
+}
+
+extension PendingActivity {
+    package var isLastAttempt: Bool { (1...max(1, attempt)).contains(attributes.retryPolicy?.maximumAttempts ?? 0) }
+    package func needsDoubt(before index: LogIndex) -> Bool { isStarted && startedIndex < index && !isInDoubt }
+}
+
+extension ActivityPart {
+    func doubt(before entry: LogIndex) {
+        for eventID in open.filter({ $0.needsDoubt(before: entry) }).map(\.scheduledEventID) {
+            if let index = open.index(ofEvent: eventID) { modify(index) { $0.isInDoubt = true } }
+        }
+    }
+}
+
+extension ExecutionCommand.DoubtAttempts: EngineCommand {
+    static var requiredLevel: UInt32 { Version.guaranteesLevel }
+    var runTarget: Target { .own(run) }
+    var traits: CommandTraits { .passesHolds }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        engine.update(try engine.task(run), &change) { run, _ in engine.doubtAttempts(of: run) }
+        return .done
+    }
+}
+
+extension ExecutionCommand.EndDoubting: GroupCommand {
+    static var requiredLevel: UInt32 { Version.guaranteesLevel }
+
+    func apply(in engine: ExecutionMachine, _: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        if rewoundIndex == engine.rewoundIndex { engine.doubtedIndex = rewoundIndex }
+        return .done
+    }
+}
+
+extension ExecutionCommand.DecideAttempt: EngineCommand {
+    static var requiredLevel: UInt32 { Version.guaranteesLevel }
+    var runTarget: Target { Target(activityID, of: execution ?? .init()) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let run = try engine.run(ofActivity: activityID, in: execution ?? .init())
+        guard let index = run.activities.open.index(of: activityID, change.rules),
+            case let activity = run.activities[index], activity.isInDoubt, activity.startedIndex == startedIndex
+        else { return .done }
+        if retries, activity.isLastAttempt, !repeatsLastAttempt {
+            throw .precondition(
+                "activity '\(activityID)' has no attempt left, and may have done its work: find that out, and give --repeat-last-attempts if it has not"
+            )
+        }
+        return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
+            run.activities.modify(index) { $0.isInDoubt = false }
+            guard retries else { return .done }
+            run.activities.modify(index) { [now = change.now] in
+                $0.attemptMilliseconds = now
+                $0.isQueued = true
+            }
+            return try run.activities.takeBack(run.token(of: activity), &change)
+        }
+    }
+}

@@ -25,6 +25,17 @@ package enum ArchiveError: Error, Sendable, CustomStringConvertible {
         }
     }
 
+    /// An object is of no use with these keys, which a later image can make up for.
+    var isDamage: Bool {
+        switch self {
+        case .missing, .damaged, .foreign, .locked: true
+        case .store, .storage, .tooNew, .refused: false
+        }
+    }
+
+    /// What has happened, without the advice.
+    var cause: String { isDamage ? String(description.split(separator: ". Put back")[0]) : description }
+
     package var description: String {
         let remedy = "Put back a copy of the original, or restore a time that does not need it"
         return switch self {
@@ -46,4 +57,12 @@ func inStore<Value>(_ body: () async throws(ObjectStoreError) -> Value) async th
 
 func onLocalDisk<Value>(_ body: () async throws(StorageError) -> Value) async throws(ArchiveError) -> Value {
     do { return try await body() } catch { throw .storage(error) }
+}
+
+/// Returns nil if `body` meets damage.
+func unlessDamaged<Value>(_ body: () async throws(ArchiveError) -> Value?) async throws(ArchiveError) -> Value? {
+    do { return try await body() } catch {
+        guard error.isDamage else { throw error }
+        return nil
+    }
 }

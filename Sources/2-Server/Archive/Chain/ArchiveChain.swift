@@ -73,8 +73,7 @@ package final class ArchiveChain {
             let folder = String(name.dropFirst(prefix.count).prefix { $0 != "/" })
             after = max(name, prefix + folder + "/~")
             guard let number = UInt64(folder), (1..<GroupID.spare.rawValue).contains(number) else { continue }
-            let log = ObjectNames(clusterID: clusterID, group: GroupID(number)).logFolder
-            if try await !store.page(log, after: "", countMax: 1).isEmpty { found.insert(GroupID(number)) }
+            if try await chain(ofGroup: GroupID(number)).hasBegun() { found.insert(GroupID(number)) }
         }
         throw .refused("\(codec.describe(prefix)) is full of files that Raftoral did not write: move them away")
     }
@@ -88,13 +87,14 @@ package final class ArchiveChain {
             // In a bytewise order, `~` follows every character of our names.
             after = folder == name ? name : max(name, folder + "/~")
             guard folder != name, ObjectNames.isClusterID(folder), found.last != folder else { continue }
-            let log = ObjectNames(clusterID: folder, group: .firstWorkflows).logFolder
-            if try await !store.page(log, after: "", countMax: 1).isEmpty { found.append(folder) }
+            if try await store.hasLog(ObjectNames(clusterID: folder, group: .firstWorkflows)) { found.append(folder) }
         }
         throw .refused("\(store.location) has too many folders: name one with --cluster, or check the prefix")
     }
 
     // MARK: - Names
+
+    package func hasBegun() async throws(ArchiveError) -> Bool { try await store.hasLog(names) }
 
     /// Log objects below the floor are void. Read it *after* the objects that it is to confirm.
     package func floor() async throws(ArchiveError) -> LogIndex {
@@ -240,6 +240,12 @@ package final class ArchiveChain {
 }
 
 extension ObjectStore {
+    /// A list of a pruned log from its start may have to pass a week's delete markers, so a floor answers first.
+    fileprivate func hasLog(_ names: ObjectNames) async throws(ArchiveError) -> Bool {
+        if try await !page(names.floorFolder, after: "", countMax: 1).isEmpty { return true }
+        return try await !page(names.logFolder, after: "", countMax: 1).isEmpty
+    }
+
     fileprivate func page(_ folder: String, after: String, countMax: Int) async throws(ArchiveError) -> [String] {
         try await inStore { () throws(ObjectStoreError) in try await list(folder, after: after, countMax: countMax) }
     }

@@ -63,7 +63,7 @@ extension ArchiveChain {
     {
         func chain(_ id: String) -> ArchiveChain { ArchiveChain(store, clusterID: id, keys: keys, work: work) }
         if let clusterID, ObjectNames.isClusterID(clusterID),
-            try await !chain(clusterID).logNames(after: 0, countMax: 1).isEmpty
+            try await chain(clusterID).hasBegun()
         {
             return chain(clusterID)
         }

@@ -259,7 +259,7 @@ final class Takeover {
             try await refresh()
             let obstacles = candidates.compactMap(\.obstacle)
             guard obstacles.isEmpty else { return obstacles.joined(separator: "; ") }
-            return try await next.logNames(after: 0, countMax: 1).isEmpty ? "no standby has passed the fence" : nil
+            return try await !next.hasBegun() ? "no standby has passed the fence" : nil
         }
         Console.show("✓ Cluster \(successor.clusterID) at \(addresses) has taken over.")
         let serves = candidates.allSatisfy { $0.report?.willServe ?? true }

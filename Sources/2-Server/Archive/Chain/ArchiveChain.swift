@@ -161,8 +161,12 @@ package final class ArchiveChain {
 
     /// Reads, authenticates and checks an object; nil if there is none. The caller checks the floor.
     package func read(_ first: LogIndex) async throws(ArchiveError) -> LogObject? {
+        guard let bytes = try await get(names.log(first)) else { return nil }
+        return try await decode(bytes, named: first)
+    }
+
+    func decode(_ bytes: [UInt8], named first: LogIndex) async throws(ArchiveError) -> LogObject {
         let name = names.log(first)
-        guard let bytes = try await get(name) else { return nil }
         let object = try await work.run { [codec] () throws(ArchiveError) -> LogObject in
             let (header, body) = try codec.decode(bytes, named: name)
             do throws(MalformedBytes) { return try LogObject(header, body: body) } catch {
@@ -219,9 +223,10 @@ package final class ArchiveChain {
         throw .damaged(object: codec.describe(names.log(first)), reason: "its header does not match its name")
     }
 
-    func get(_ name: String) async throws(ArchiveError) -> [UInt8]? {
+    func get(_ name: String, byteCountMax: Int = ObjectCodec.objectByteCountMax) async throws(ArchiveError) -> [UInt8]?
+    {
         try await inStore { () throws(ObjectStoreError) in
-            try await store.get(name, byteCountMax: ObjectCodec.objectByteCountMax)
+            try await store.get(name, byteCountMax: byteCountMax)
         }
     }
 

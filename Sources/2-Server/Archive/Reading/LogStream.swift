@@ -14,10 +14,13 @@ final class LogStream {
 
     private final class Read {
         let name: LogIndex
-        var result: Result<LogObject?, ArchiveError>?
+        /// As the store has it, because a small object may unpack to a large one.
+        var result: Result<[UInt8]?, ArchiveError>?
+        /// The object may be larger than the memory that was set aside for it.
+        var isCut = false
         /// The floor was read after the result had arrived.
         var isConfirmed = false
-        var byteCount = LogStream.assumedByteCount
+        var byteCount = 0
         let arrival = Promise<Void>()
 
         init(_ name: LogIndex) { self.name = name }
@@ -27,14 +30,18 @@ final class LogStream {
     private static let readAheadCountMax = 256
     /// The memory for these objects. It is less with a small `--memory`.
     static let readAheadByteCountMax = 128 << 20
-    /// An object counts as a full one until it has arrived.
-    private static let assumedByteCount = 8 << 20
+    /// The requests for log objects that a reader of the archive has open.
+    private static let openReadCountMax = 32
+    /// The memory that an object gets until it has arrived.
+    private static let allowances = 128 << 10...8 << 20
 
     /// The name of the next object. After an error it is the name at fault.
     private(set) var position: LogIndex
     /// So many objects are asked for by name before the first list, and the chain seems to end if one of them is absent. That is
     /// cheaper for a reader that polls, but only a list finds objects after a missing one.
     var guessCount = 0
+    /// The stream ends after so many listed objects.
+    var leftCount = Int.max
     private let chain: ArchiveChain
     private let executor: any LoopExecutor
     private var digest: UInt64?
@@ -43,13 +50,16 @@ final class LogStream {
     private var listed: LogIndex?
     private var reads: Deque<Read> = []
     private var freeByteCount: Int
+    /// It follows the sizes of the last objects. A larger object is read again when its turn has come.
+    private var allowance = LogStream.allowances.lowerBound
+    private var openCount = 0
 
     init(
         _ chain: ArchiveChain, from name: LogIndex, executor: any LoopExecutor,
         byteCountMax: Int = readAheadByteCountMax
     ) {
         (self.chain, self.executor, position, listed) = (chain, executor, name, name - 1 as LogIndex)
-        freeByteCount = min(max(byteCountMax, 2 * Self.assumedByteCount), Self.readAheadByteCountMax)
+        freeByteCount = min(max(byteCountMax, 2 * Self.allowances.upperBound), Self.readAheadByteCountMax)
     }
 
     /// Begins no further read.
@@ -59,8 +69,9 @@ final class LogStream {
         let isGuess = guessCount > 0
         if isGuess {
             (guessCount, names, listed) = (guessCount - 1, [position], position)
-        } else if names.isEmpty, let after = listed {
-            names += try await chain.logNames(after: after)
+        } else if names.isEmpty, leftCount > 0, let after = listed {
+            names += try await chain.logNames(after: after, countMax: min(leftCount, ArchiveChain.listedNameCountMax))
+            leftCount -= names.count
             listed = names.count == ArchiveChain.listedNameCountMax ? names.last : nil
         }
         readAhead()
@@ -68,6 +79,9 @@ final class LogStream {
         if let first = reads.first, first.name > position { reads.prepend(begin(position)) }
         guard let read = reads.first else { return try await end() }
         await read.arrival.wait()
+        if read.isCut {
+            (read.result, read.isConfirmed) = (.success(try await chain.get(chain.names.log(read.name))), false)
+        }
         if !read.isConfirmed {
             let arrived = reads.filter { $0.result != nil }
             if let floor = try await chain.floor(above: position) { return .pruned(floor: floor) }
@@ -75,7 +89,7 @@ final class LogStream {
         }
         freeByteCount += reads.removeFirst().byteCount
         if isGuess, case .success(nil)? = read.result { return .end }
-        return .object(try accept(read))
+        return .object(try await accept(read))
     }
 
     private func end() async throws(ArchiveError) -> Step {
@@ -83,10 +97,11 @@ final class LogStream {
         return .end
     }
 
-    private func accept(_ read: Read) throws(ArchiveError) -> LogObject {
+    private func accept(_ read: Read) async throws(ArchiveError) -> LogObject {
         let isNext = read.name == position
         position = read.name
-        guard let object = try read.result?.get() else { throw .missing(object: chain.describe(log: position)) }
+        guard let bytes = try read.result?.get() else { throw .missing(object: chain.describe(log: position)) }
+        let object = try await chain.decode(bytes, named: position)
         guard isNext, digest ?? object.header.digestBefore == object.header.digestBefore else {
             throw .foreign(object: chain.describe(log: position), reason: "it does not continue the object before it")
         }
@@ -95,7 +110,8 @@ final class LogStream {
     }
 
     private func readAhead() {
-        while reads.count < Self.readAheadCountMax, freeByteCount >= Self.assumedByteCount, let name = names.popFirst()
+        while reads.count < Self.readAheadCountMax, openCount < Self.openReadCountMax, freeByteCount >= allowance,
+            let name = names.popFirst()
         {
             reads.append(begin(name))
         }
@@ -103,6 +119,9 @@ final class LogStream {
 
     private func begin(_ name: LogIndex) -> Read {
         let read = Read(name)
+        // The next object is needed whatever its size.
+        read.byteCount = name == position ? Self.allowances.upperBound : allowance
+        openCount += 1
         freeByteCount -= read.byteCount
         let bound = LoopBound((stream: self, read: read), to: executor)
         executor.start { await bound.value.stream.perform(bound.value.read) }
@@ -110,15 +129,22 @@ final class LogStream {
     }
 
     private func perform(_ read: Read) async {
+        let isBounded = read.byteCount < Self.allowances.upperBound
         do throws(ArchiveError) {
-            let object = try await chain.read(read.name)
-            let byteCount = object?.entries.reduce(0) { $0 + $1.data.count + 3 * MemoryLayout<Entry>.stride } ?? 0
+            defer { openCount -= 1 }
+            let bytes = try await chain.get(
+                chain.names.log(read.name), byteCountMax: isBounded ? read.byteCount : ObjectCodec.objectByteCountMax)
+            let byteCount = bytes?.count ?? 0
             freeByteCount += read.byteCount - byteCount
-            (read.result, read.byteCount) = (.success(object), byteCount)
-            readAhead()
+            (read.result, read.byteCount) = (.success(bytes), byteCount)
+            allowance = min(
+                max(4 * byteCount, allowance / 4 * 3, Self.allowances.lowerBound), Self.allowances.upperBound)
         } catch {
-            read.result = .failure(error)
+            (read.result, read.isCut, allowance) = (
+                .failure(error), isBounded && !error.isTransient, Self.allowances.upperBound
+            )
         }
+        if case .success? = read.result { readAhead() }
         read.arrival.fulfill(())
     }
 }

@@ -21,12 +21,18 @@ package struct ArchiveImages {
         }
     }
 
-    /// The result is nil unless a log object at or above the floor covers the image's index.
+    /// The newest image that follows known damage. Earlier times may be lost.
+    package func lastHealing() async throws(ArchiveError) -> ChainedImage? {
+        let names = Set(try await chain.allNames(in: chain.names.imageFolder))
+        return try await newest { names.contains(chain.names.healing(of: $0)) }
+    }
+
+    /// The result is nil unless a readable log object at or above the floor covers the image's index.
     package func locate(_ image: ImageName) async throws(ArchiveError) -> ChainedImage? {
         let floor = try await chain.floor()
         guard image.index >= floor else { return nil }
         guard let name = try await chain.lastName(from: floor, to: image.index),
-            let header = try await chain.header(name),
+            let header = try await unlessDamaged({ () throws(ArchiveError) in try await chain.header(name) }),
             try await chain.floor(above: name) == nil
         else { return nil }
         if header.last >= image.index { return ChainedImage(name: image, logName: name) }

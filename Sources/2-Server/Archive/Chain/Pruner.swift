@@ -55,7 +55,12 @@ package struct Pruner {
         for image in try await images.complete().reversed() where image.milliseconds <= milliseconds {
             guard let chained = try await images.locate(image) else { continue }
             if let verification {
-                try await verification.check(image)
+                do throws(ArchiveError) { try await verification.check(image) } catch {
+                    guard error.isDamage, try await images.lastHealing()?.name.index ?? 0 > image.index else {
+                        throw error
+                    }
+                    continue
+                }
             } else if try await images.manifestIfWhole(image) == nil {
                 continue
             }

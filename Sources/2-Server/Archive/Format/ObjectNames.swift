@@ -7,6 +7,7 @@ import RaftoralBase
 /// - `log/FIRST`: a link of the chain: committed entries from index `FIRST` on, a gap, or a seal.
 /// - `image/INDEX-TIME-ID/N`: part `N`, from 0, of the file of a state store: 8 MiB before compression.
 /// - `image/INDEX-TIME-ID/claim`: only the word `complete` or `abandoned`, without a header.
+/// - `image/INDEX-TIME-ID/healing`: empty. The cluster has reported damage before this image, or an operator has accepted it.
 /// - `image/INDEX-TIME-ID/manifest`: written last: the image is complete.
 /// - `floor/FIRST`: empty. The highest one is the *floor*; without any, the floor is 1.
 ///
@@ -27,6 +28,7 @@ package struct ObjectNames: Sendable {
     package func log(_ first: LogIndex) -> String { logFolder + Self.digits(first.rawValue) }
     package func floor(_ first: LogIndex) -> String { floorFolder + Self.digits(first.rawValue) }
     package func part(_ number: UInt64, of image: ImageName) -> String { "\(imageFolder)\(image)/\(number)" }
+    package func healing(of image: ImageName) -> String { "\(imageFolder)\(image)/healing" }
     package func claim(of image: ImageName) -> String { "\(imageFolder)\(image)/claim" }
     package func manifest(of image: ImageName) -> String { "\(imageFolder)\(image)/manifest" }
 

@@ -8,6 +8,8 @@ package struct ArchiveSurvey {
     package private(set) var gaps: [ObjectHeader] = []
     /// The images that count, oldest first.
     package private(set) var images: [ImageName] = []
+    /// Known damage precedes this state.
+    package private(set) var healed: ArchivePoint?
     private let chain: ArchiveChain
 
     package init(_ chain: ArchiveChain) async throws(ArchiveError) {
@@ -16,6 +18,7 @@ package struct ArchiveSurvey {
         gaps = try await chain.gaps(upTo: end)
         let floor = try await chain.floor()
         gaps.removeAll { $0.first < floor }
+        healed = try await ArchiveImages(chain).lastHealing()?.name.point
         // A replay cannot continue from an image within a gap.
         images = try await ArchiveImages(chain).complete().filter { [gaps] image in
             image.index >= floor && image.index <= end.last
@@ -25,6 +28,19 @@ package struct ArchiveSurvey {
 
     /// Every state within a range can be restored.
     package var ranges: [(first: ArchivePoint, last: ArchivePoint)] {
+        guard let healed else { return spans }
+        return spans.filter { $0.last.index >= healed.index }.map {
+            ($0.first.index < healed.index ? healed : $0.first, $0.last)
+        }
+    }
+
+    /// The states before known damage, of which some can be restored.
+    package var damagedRange: (first: ArchivePoint, last: ArchivePoint)? {
+        guard let healed, let first = spans.first?.first, first.index < healed.index else { return nil }
+        return (first, healed)
+    }
+
+    private var spans: [(first: ArchivePoint, last: ArchivePoint)] {
         zip([nil] + gaps.map(Optional.some), gaps.map(\.beforeGap) + [end.end]).compactMap { gap, last in
             if let gap, gap.image.map(images.contains) ?? true { return (gap.end, last) }
             let image = images.first { $0.index >= gap?.last ?? 0 && $0.index <= last.index }
@@ -48,13 +64,26 @@ extension ArchiveChain {
     func gaps(upTo end: ObjectHeader, after known: LogIndex = 0) async throws(ArchiveError) -> [ObjectHeader] {
         var (gaps, name) = ([ObjectHeader](), end.kind == .gap ? end.first : end.previousGap)
         while name > known, name >= knownFloor {
-            let gap = try await header(name)
+            let gap = try await unlessDamaged { [name] () throws(ArchiveError) in try await header(name) }
             guard try await floor() <= name else { break }
-            guard let gap else { throw .missing(object: describe(log: name)) }
+            guard let gap else { return [try await standIn(forGap: name)] + gaps }
             gaps.insert(gap, at: 0)
             name = gap.previousGap
         }
         return gaps
+    }
+
+    /// Nothing is known of the times before a lost gap, so this one covers all up to the next image.
+    private func standIn(forGap name: LogIndex) async throws(ArchiveError) -> ObjectHeader {
+        let images = ArchiveImages(self)
+        for image in try await images.complete() where image.index > name {
+            guard try await images.locate(image) != nil else { continue }
+            var gap = ObjectHeader(.gap)
+            (gap.first, gap.last, gap.lastMilliseconds, gap.image) = (name, image.index, image.milliseconds, image)
+            return gap
+        }
+        _ = try await header(name)
+        throw .missing(object: describe(log: name))
     }
 
     /// Without an id, this is the chain of the only cluster in the store that has no successor there.

@@ -19,6 +19,8 @@ final class ChainReplay {
     private let chain: ArchiveChain
     private let environment: Environment
     private let report: (ReplayEvent) -> Void
+    /// Those that the present call has failed to read.
+    private var badImages: [(name: ImageName, error: ArchiveError)] = []
     private var program = Version.text
     /// When a list has last shown that the chain ends, and has no hole there.
     private var listedAt: Nanoseconds?
@@ -34,11 +36,27 @@ final class ChainReplay {
 
     func advance(to target: ReplayTarget) async throws(ArchiveError) -> ReplayStop {
         if header != nil, target == .index(index) { return .target }
+        badImages = []
         var name = try await resumption()
         while true {
-            if let name, let stop = try await follow(from: name, to: target) { return stop }
+            do throws(ArchiveError) {
+                if let name, let stop = try await follow(from: name, to: target) { return stop }
+            } catch {
+                guard error.isDamage else { throw error }
+                // A leader may write a lost last object again, with more entries, so the next attempt searches for its place.
+                header = nil
+                guard let later = try await begin(for: target, after: index) else {
+                    throw badImages.first?.error ?? error
+                }
+                reached("a replay gets past damage by a later image")
+                report(.damage(error.cause))
+                name = later
+                continue
+            }
             if store.head != nil { report(.belowFloor) }
             name = try await begin(for: target)
+            // Without an image, the oldest object is a gap that leads to a state, or shows why there is none.
+            if name == nil { name = try await chain.floor() }
         }
     }
 
@@ -50,23 +68,32 @@ final class ChainReplay {
         return floor > index ? nil : try await chain.lastName(from: floor, to: index) ?? floor
     }
 
-    /// Takes the newest image before the target. Returns the log object to continue in, or nil if pruning came between.
-    private func begin(for target: ReplayTarget) async throws(ArchiveError) -> LogIndex? {
-        let floor = try await chain.floor()
-        // Without an image, the oldest object is a gap that leads to a state, or shows why there is none.
-        guard let image = try await newestImage(for: target) else { return floor }
-        guard let manifest = try await take(image.name) else { return nil }
-        // Only the bug `trustsAnyImage` offers an image that no log object covers.
-        if image.logName > index { header = manifest }
-        return image.logName
+    /// Takes the newest readable image between `known` and the target. Returns the log object to continue in, or nil if there is none.
+    private func begin(for target: ReplayTarget, after known: LogIndex = 0) async throws(ArchiveError) -> LogIndex? {
+        while let image = try await newestImage(for: target), image.name.index > known {
+            do throws(ArchiveError) {
+                guard let manifest = try await take(image.name) else { continue }
+                // Only the bug `trustsAnyImage` offers an image that no log object covers.
+                if image.logName > index { header = manifest }
+                for bad in badImages { report(.damage(bad.error.cause)) }
+                return image.logName
+            } catch {
+                guard error.isDamage else { throw error }
+                badImages.append((image.name, error))
+            }
+        }
+        return nil
     }
 
     private func newestImage(for target: ReplayTarget) async throws(ArchiveError) -> ChainedImage? {
-        try await ArchiveImages(chain).newest { target.includes($0.point) }
+        try await ArchiveImages(chain).newest { image in
+            target.includes(image.point) && !badImages.contains { $0.name == image }
+        }
     }
 
     /// Returns the manifest, or nil if the image was pruned meanwhile.
     private func take(_ image: ImageName) async throws(ArchiveError) -> ObjectHeader? {
+        if let bad = badImages.first(where: { $0.name == image }) { throw bad.error }
         let download = ImageDownload(image: image, chain: chain, store: store, environment: environment, report: report)
         let manifest: ObjectHeader
         do throws(ArchiveError) { manifest = try await download.run() } catch {

@@ -28,7 +28,8 @@ package final class DeepVerification {
 
     /// Stops at the first image that differs. Each directory needs room for a store, and is empty afterwards.
     package func run(replayingIn first: String, comparingIn second: String) async throws(ArchiveError) {
-        let images = try await ArchiveSurvey(chain).images
+        let survey = try await ArchiveSurvey(chain)
+        let images = survey.images.filter { $0.index >= survey.healed?.index ?? 0 }
         try await Replayer.temporary(chain, in: first, machines, environment, limits) { replayer throws(ArchiveError) in
             replayer.onEvent = { [self] event in
                 if case .image(let index, _, _) = event { takenIndex = index }

@@ -8,6 +8,8 @@ package struct LogScan {
         case proposal(ArchivePoint, payload: ArraySlice<UInt8>)
         case gap(ObjectHeader)
         case seal(ObjectHeader)
+        /// The scan leaves an object out for this reason.
+        case damage(String)
     }
 
     private let chain: ArchiveChain
@@ -19,10 +21,19 @@ package struct LogScan {
     package func run(
         during milliseconds: ClosedRange<Int64>, visit: (Item) -> Void, shouldContinue: (ArchivePoint) -> Bool
     ) async throws(ArchiveError) {
-        let stream = LogStream(chain, from: try await chain.name(reaching: milliseconds.lowerBound), executor: executor)
+        var stream = LogStream(chain, from: try await chain.name(reaching: milliseconds.lowerBound), executor: executor)
         defer { stream.close() }
         while true {
-            let step = try await stream.next()
+            let step: LogStream.Step
+            do throws(ArchiveError) { step = try await stream.next() } catch {
+                guard error.isDamage, try await ArchiveImages(chain).lastHealing()?.logName ?? 0 > stream.position,
+                    let next = try await chain.logNames(after: stream.position, countMax: 1).first
+                else { throw error }
+                visit(.damage(error.cause))
+                stream.close()
+                stream = LogStream(chain, from: next, executor: executor)
+                continue
+            }
             guard case .object(let object) = step else {
                 guard case .pruned(let floor) = step else { return }
                 throw .refused("the entries before \(floor) were pruned while they were read. Try again")
@@ -49,8 +60,8 @@ extension ArchiveChain {
         guard milliseconds > 0, var high = try await lastName(from: low) else { return low }
         while low < high {
             let middle = LogIndex((low.rawValue + high.rawValue) / 2)
-            if let name = try await logNames(after: middle - 1, countMax: 1).first, name < high,
-                let header = try await self.header(name), header.kind != .seal, header.lastMilliseconds < milliseconds
+            if let header = try await firstReadableHeader(in: middle..<high), header.kind != .seal,
+                header.lastMilliseconds < milliseconds
             {
                 low = header.last + 1
             } else {
@@ -58,5 +69,16 @@ extension ArchiveChain {
             }
         }
         return low
+    }
+
+    private func firstReadableHeader(in range: Range<LogIndex>) async throws(ArchiveError) -> ObjectHeader? {
+        var after: LogIndex = range.lowerBound - 1
+        while let name = try await logNames(after: after, countMax: 1).first, name < range.upperBound {
+            if let found = try await unlessDamaged({ () throws(ArchiveError) in try await header(name) }) {
+                return found
+            }
+            after = name
+        }
+        return nil
     }
 }

@@ -18,6 +18,8 @@ package enum ReplayEvent: Sendable {
     case gap(ObjectHeader)
     /// The next entries are pruned, so the replay starts again from an image.
     case belowFloor
+    /// The replay has taken another image because of this.
+    case damage(String)
     /// This other version of the program has applied the next entries in the cluster.
     case otherProgram(String)
     /// At the target, the archive's time is so far ahead of the group's clock.

@@ -6,6 +6,8 @@ package final class Verification {
     package static let archiveProblemCountMax = 20
 
     package private(set) var problems: [String] = []
+    /// The problems that precede the image with which the cluster has healed the archive.
+    package private(set) var healedProblems: [String] = []
     package private(set) var objectCount = 0
     package private(set) var entryCount = 0
     package private(set) var imageCount = 0
@@ -16,6 +18,7 @@ package final class Verification {
     private let chain: ArchiveChain
     private let executor: any LoopExecutor
     private let report: (ReplayEvent) -> Void
+    private var healing: ChainedImage?
     private var images: [ImageName] = []
     /// What the log says of the indexes of images.
     private var digests: [LogIndex: UInt64] = [:]
@@ -32,18 +35,22 @@ package final class Verification {
     package func run() async throws(ArchiveError) {
         var next: LogIndex? = try await chain.floor()
         images = try await ArchiveImages(chain).complete()
+        healing = try await ArchiveImages(chain).lastHealing()
         while let name = next, !hasGivenUp { next = try await checkLog(from: name) }
-        if problems.isEmpty { try await checkStart() }
+        if problems.isEmpty, healing == nil { try await checkStart() }
         for image in images where !hasGivenUp && image.index <= end?.index ?? 0 {
             do throws(ArchiveError) { try await check(image) } catch {
-                if try await chain.floor() <= image.index { try record(error) }
+                if try await chain.floor() <= image.index {
+                    try record(error, isHealed: image.index < healing?.name.index ?? 0)
+                }
             }
         }
     }
 
-    private func record(_ error: ArchiveError) throws(ArchiveError) {
+    private func record(_ error: ArchiveError, isHealed: Bool = false) throws(ArchiveError) {
         if case .store = error { throw error }
-        problems.append(error.description)
+        guard isHealed, error.isDamage else { return problems.append(error.description) }
+        if healedProblems.count < Self.archiveProblemCountMax { healedProblems.append(error.cause) }
     }
 
     /// Returns where to continue after a bad object or after pruning.
@@ -67,7 +74,9 @@ package final class Verification {
                 }
             }
         } catch {
-            try record(error)
+            let isHealed = stream.position < healing?.logName ?? 0
+            try record(error, isHealed: isHealed)
+            if isHealed, healedProblems.count >= Self.archiveProblemCountMax { return healing?.logName }
             return try await chain.logNames(after: stream.position, countMax: 1).first
         }
     }

@@ -25,6 +25,8 @@ extension ArchiveCommand {
             var ranges: [Span]
             /// The states at both ends of a gap can be restored.
             var gaps: [Span]
+            /// Some states within these cannot be restored.
+            var damaged: [Span] = []
             var images: [PointView]
             var newest: PointView
             var predecessorID: String?
@@ -57,7 +59,7 @@ extension ArchiveCommand {
                 var view = try await describe(own, survey, on: loop)
                 view.group = options.onlyGroup
                 if options.output == .json { Console.json(view) } else { show(view) }
-                guard view.ranges.isEmpty else { return }
+                guard view.ranges.isEmpty, view.damaged.isEmpty else { return }
                 throw .refused("nothing can be restored. 'raftoral archive verify' names the missing image")
             }
         }
@@ -84,7 +86,7 @@ extension ArchiveCommand {
             async throws(ArchiveError) -> View
         {
             let effort = try await RestoreEffort(chain, survey, clock: loop.clock, executor: loop)
-            return View(
+            var view = View(
                 clusterID: chain.clusterID, ranges: survey.ranges.map { Span($0.first, $0.last) },
                 gaps: survey.gaps.filter { $0.first > 1 }.map { Span($0.beforeGap, $0.end) },
                 images: survey.images.map { PointView($0.point) }, newest: PointView(survey.end.end),
@@ -92,6 +94,9 @@ extension ArchiveCommand {
                 successorID: survey.end.kind == .seal ? survey.end.members.clusterID : nil,
                 imageByteCount: effort?.imageByteCount, entryCount: effort?.entryCount,
                 readSeconds: effort?.readSeconds)
+            view.damaged = survey.damagedRange.map { [Span($0.first, $0.last)] } ?? []
+            if effort != nil, effort?.readSeconds == nil, let last = view.ranges.popLast() { view.damaged.append(last) }
+            return view
         }
 
         private func show(_ all: GroupsView) {
@@ -106,7 +111,9 @@ extension ArchiveCommand {
 
         private func show(_ view: View) {
             Console.out("Cluster \(view.clusterID)" + (view.group.map { ", group \($0)" } ?? ""))
-            let spans = view.ranges.map { $0.row("restorable") } + view.gaps.map { $0.row("gap") }
+            let spans =
+                view.damaged.map { $0.row("damaged") } + view.ranges.map { $0.row("restorable") }
+                + view.gaps.map { $0.row("gap") }
             Console.table(
                 ["", "FROM", "TO", "ENTRIES"], spans + view.images.map { ["image", $0.time, "", "\($0.index)"] })
             if let id = view.predecessorID { Console.out("Earlier times are those of --cluster \(id).") }

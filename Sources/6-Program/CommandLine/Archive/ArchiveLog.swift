@@ -53,6 +53,7 @@ extension ArchiveCommand {
                     command.isDestructive || !destructive
                 else { return }
                 printer.print(command, at: point)
+            case .damage(let cause): Console.error("! Entries are left out, because \(cause.escapingControls())")
             case .gap(let gap):
                 Console.error("! The archive lacks the entries after \(gap.beforeGap) up to \(gap.end).")
             case .seal(let seal):

@@ -34,6 +34,7 @@ final class ArchiveProgress {
             show("the image at entry \(index): \(doneByteCount * 100 / max(1, byteCount)) % of \(byteCount) bytes")
         case .applied(let header): reach(header.end)
         case .gap(let gap): Console.error("the log has a gap, and continues with the image at \(gap.end)")
+        case .damage(let cause): Console.error("! Another image is used, because \(cause.escapingControls())")
         case .belowFloor: Console.error("the next entries were pruned meanwhile: starting again from an image")
         case .lead(let milliseconds):
             Console.error(

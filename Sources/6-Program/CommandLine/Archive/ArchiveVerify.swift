@@ -27,6 +27,7 @@ extension ArchiveCommand {
             var gapCount: Int
             var newest: PointView?
             var problems: [String]
+            var healedProblems: [String]
             var comparedImageCount: Int?
             var comparedRunCount: Int?
             var group: UInt64?
@@ -61,7 +62,10 @@ extension ArchiveCommand {
                 guard !all.problems.isEmpty else { return }
                 let verdict = "the archive of cluster \(chain.clusterID) has problems"
                 let hasGivenUp = all.problems.count >= Verification.archiveProblemCountMax
-                let lines = [verdict + (hasGivenUp ? ". These are the first:" : ":")] + all.problems
+                let lines =
+                    [verdict + (hasGivenUp ? ". These are the first:" : ":")] + all.problems + [
+                        "Without a copy, let the running cluster continue from a new image: raftoral archive image --accept-damage"
+                    ]
                 throw .refused(lines.map { $0.escapingControls() }.joined(separator: "\n  • "))
             }
         }
@@ -73,7 +77,7 @@ extension ArchiveCommand {
             var view = View(
                 clusterID: chain.clusterID, objectCount: found.objectCount, entryCount: found.entryCount,
                 imageCount: found.imageCount, gapCount: found.gapCount, newest: found.end.map(PointView.init),
-                problems: found.problems)
+                problems: found.problems, healedProblems: found.healedProblems)
             if deep, view.problems.isEmpty, found.end?.index ?? 0 > 0 {
                 progress.lastIndex = found.end?.index
                 let replayed = try await replay(chain, on: loop, progress)
@@ -106,7 +110,10 @@ extension ArchiveCommand {
         private func show(_ view: View) {
             let end = view.newest.map { " up to \($0.time) (entry \($0.index))" } ?? ""
             let group = view.group.map { "group \($0) of " } ?? ""
-            Console.out("✓ the archive of \(group)cluster \(view.clusterID) is whole\(end)")
+            Console.out(
+                "✓ the archive of \(group)cluster \(view.clusterID) is whole\(view.healedProblems.isEmpty ? "" : " since its last damage,")\(end)"
+            )
+            for problem in view.healedProblems { Console.show("  ! Earlier times are lost: \(problem)") }
             Console.out(
                 "  log objects: \(view.objectCount), entries: \(view.entryCount), images: \(view.imageCount), "
                     + "gaps: \(view.gapCount)")

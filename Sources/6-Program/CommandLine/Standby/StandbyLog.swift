@@ -43,6 +43,8 @@ final class StandbyLog {
             logger(.info, "the standby is catching up", ["reached": "\(header.end)"])
         case .gap(let gap): logger(.notice, "the standby has crossed a gap", ["reached": "\(gap.end)"])
         case .belowFloor: logger(.notice, "the next entries are pruned, so the standby starts again from an image")
+        case .damage(let cause):
+            logger(.warning, "the standby has got past damage by another image", ["reason": "\(cause)"])
         case .lead: return
         case .otherProgram(let program):
             logger(.notice, "another release has written the next entries", ["version": "\(program)"])

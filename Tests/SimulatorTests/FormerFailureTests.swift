@@ -104,6 +104,11 @@ final class FormerFailureTests: XCTestCase {
         3 1200 restore
         4 1300 variable put
         """,
+        "a lost object makes the archive useless": """
+        nodes 1 shards 1 archive true
+        1 0 start a cron refuse complete
+        2 5000 loseObject
+        """,
     ]
 
     func testNoneBreaksARule() throws {

@@ -228,6 +228,7 @@ public final class Cluster {
         router.serve(MeetService(cluster: operators, readiness: readiness).meet)
         backups.register(on: router)
         fenceKeeper.register(on: router)
+        ImageDemands(localGroup, archiveSource).register(on: router)
         health.register(on: router)
         ReflectionService.register(on: router, of: server)
         router.onRefusal = { [node] in node.logRefusal(of: $0, needing: $1, $2) }

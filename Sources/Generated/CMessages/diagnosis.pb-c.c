@@ -6272,7 +6272,7 @@ const ProtobufCMessageDescriptor raftoral__node_report__descriptor =
   (ProtobufCMessageInit) raftoral__node_report__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__node_facts__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__node_facts__field_descriptors[13] =
 {
   {
     "started_milliseconds",
@@ -6406,8 +6406,33 @@ static const ProtobufCFieldDescriptor raftoral__node_facts__field_descriptors[11
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "archive_key_ids",
+    12,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Raftoral__NodeFacts, n_archive_key_ids),
+    offsetof(Raftoral__NodeFacts, archive_key_ids),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_archive_damaged",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NodeFacts, is_archive_damaged),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__node_facts__field_indices_by_name[] = {
+  11,   /* field[11] = archive_key_ids */
   7,   /* field[7] = archive_location */
   8,   /* field[8] = archive_milliseconds */
   6,   /* field[6] = backup_milliseconds */
@@ -6415,6 +6440,7 @@ static const unsigned raftoral__node_facts__field_indices_by_name[] = {
   3,   /* field[3] = cache_bytes_max */
   5,   /* field[5] = certificate_expiry_milliseconds */
   4,   /* field[4] = disk_free_bytes */
+  12,   /* field[12] = is_archive_damaged */
   1,   /* field[1] = memory_bytes */
   9,   /* field[9] = problems */
   0,   /* field[0] = started_milliseconds */
@@ -6423,7 +6449,7 @@ static const unsigned raftoral__node_facts__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__node_facts__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raftoral__node_facts__descriptor =
 {
@@ -6433,7 +6459,7 @@ const ProtobufCMessageDescriptor raftoral__node_facts__descriptor =
   "Raftoral__NodeFacts",
   "raftoral",
   sizeof(Raftoral__NodeFacts),
-  11,
+  13,
   raftoral__node_facts__field_descriptors,
   raftoral__node_facts__field_indices_by_name,
   1,  raftoral__node_facts__number_ranges,

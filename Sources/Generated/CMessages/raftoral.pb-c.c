@@ -4954,6 +4954,96 @@ void   raftoral__delete_response__free_unpacked
   assert(message->base.descriptor == &raftoral__delete_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__demand_image_request__init
+                     (Raftoral__DemandImageRequest         *message)
+{
+  static const Raftoral__DemandImageRequest init_value = RAFTORAL__DEMAND_IMAGE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__demand_image_request__get_packed_size
+                     (const Raftoral__DemandImageRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__demand_image_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__demand_image_request__pack
+                     (const Raftoral__DemandImageRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__demand_image_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__demand_image_request__pack_to_buffer
+                     (const Raftoral__DemandImageRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__demand_image_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__DemandImageRequest *
+       raftoral__demand_image_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__DemandImageRequest *)
+     protobuf_c_message_unpack (&raftoral__demand_image_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__demand_image_request__free_unpacked
+                     (Raftoral__DemandImageRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__demand_image_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__demand_image_response__init
+                     (Raftoral__DemandImageResponse         *message)
+{
+  static const Raftoral__DemandImageResponse init_value = RAFTORAL__DEMAND_IMAGE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__demand_image_response__get_packed_size
+                     (const Raftoral__DemandImageResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__demand_image_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__demand_image_response__pack
+                     (const Raftoral__DemandImageResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__demand_image_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__demand_image_response__pack_to_buffer
+                     (const Raftoral__DemandImageResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__demand_image_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__DemandImageResponse *
+       raftoral__demand_image_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__DemandImageResponse *)
+     protobuf_c_message_unpack (&raftoral__demand_image_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__demand_image_response__free_unpacked
+                     (Raftoral__DemandImageResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__demand_image_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__stop_cluster_request__init
                      (Raftoral__StopClusterRequest         *message)
 {
@@ -9543,7 +9633,7 @@ const ProtobufCMessageDescriptor raftoral__raft_message__descriptor =
   (ProtobufCMessageInit) raftoral__raft_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__archive_progress__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__archive_progress__field_descriptors[7] =
 {
   {
     "location_checksum",
@@ -9617,11 +9707,24 @@ static const ProtobufCFieldDescriptor raftoral__archive_progress__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "image_index",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ArchiveProgress, image_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__archive_progress__field_indices_by_name[] = {
   2,   /* field[2] = age_milliseconds */
   1,   /* field[1] = archived_index */
   3,   /* field[3] = first_index */
+  6,   /* field[6] = image_index */
   4,   /* field[4] = is_cut_off */
   0,   /* field[0] = location_checksum */
   5,   /* field[5] = offers_to_lead */
@@ -9629,7 +9732,7 @@ static const unsigned raftoral__archive_progress__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__archive_progress__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__archive_progress__descriptor =
 {
@@ -9639,7 +9742,7 @@ const ProtobufCMessageDescriptor raftoral__archive_progress__descriptor =
   "Raftoral__ArchiveProgress",
   "raftoral",
   sizeof(Raftoral__ArchiveProgress),
-  6,
+  7,
   raftoral__archive_progress__field_descriptors,
   raftoral__archive_progress__field_indices_by_name,
   1,  raftoral__archive_progress__number_ranges,
@@ -15492,6 +15595,147 @@ const ProtobufCMessageDescriptor raftoral__delete_response__descriptor =
   (ProtobufCMessageInit) raftoral__delete_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__demand_image_request__field_descriptors[4] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DemandImageRequest, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "accepts_damage",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DemandImageRequest, accepts_damage),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "archive_is_gone",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DemandImageRequest, archive_is_gone),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "only_checks",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DemandImageRequest, only_checks),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__demand_image_request__field_indices_by_name[] = {
+  1,   /* field[1] = accepts_damage */
+  2,   /* field[2] = archive_is_gone */
+  0,   /* field[0] = group_id */
+  3,   /* field[3] = only_checks */
+};
+static const ProtobufCIntRange raftoral__demand_image_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__demand_image_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DemandImageRequest",
+  "DemandImageRequest",
+  "Raftoral__DemandImageRequest",
+  "raftoral",
+  sizeof(Raftoral__DemandImageRequest),
+  4,
+  raftoral__demand_image_request__field_descriptors,
+  raftoral__demand_image_request__field_indices_by_name,
+  1,  raftoral__demand_image_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__demand_image_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__demand_image_response__field_descriptors[3] =
+{
+  {
+    "wanted_index",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DemandImageResponse, wanted_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "image_index",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DemandImageResponse, image_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "group_ids",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__DemandImageResponse, n_group_ids),
+    offsetof(Raftoral__DemandImageResponse, group_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__demand_image_response__field_indices_by_name[] = {
+  2,   /* field[2] = group_ids */
+  1,   /* field[1] = image_index */
+  0,   /* field[0] = wanted_index */
+};
+static const ProtobufCIntRange raftoral__demand_image_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__demand_image_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DemandImageResponse",
+  "DemandImageResponse",
+  "Raftoral__DemandImageResponse",
+  "raftoral",
+  sizeof(Raftoral__DemandImageResponse),
+  3,
+  raftoral__demand_image_response__field_descriptors,
+  raftoral__demand_image_response__field_indices_by_name,
+  1,  raftoral__demand_image_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__demand_image_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__stop_cluster_request__field_descriptors[3] =
 {
   {
@@ -18549,7 +18793,7 @@ void raftoral__variable_service__init (Raftoral__VariableService_Service *servic
                                      &raftoral__variable_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descriptors[14] =
+static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descriptors[15] =
 {
   { "Join", &raftoral__join_request__descriptor, &raftoral__join_response__descriptor },
   { "Status", &raftoral__cluster_status_request__descriptor, &raftoral__cluster_status_response__descriptor },
@@ -18565,10 +18809,12 @@ static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descrip
   { "BeginVerify", &raftoral__begin_verify_request__descriptor, &raftoral__begin_verify_response__descriptor },
   { "GetChecksums", &raftoral__get_checksums_request__descriptor, &raftoral__get_checksums_response__descriptor },
   { "StopCluster", &raftoral__stop_cluster_request__descriptor, &raftoral__stop_cluster_response__descriptor },
+  { "DemandImage", &raftoral__demand_image_request__descriptor, &raftoral__demand_image_response__descriptor },
 };
 const unsigned raftoral__cluster_service__method_indices_by_name[] = {
   6,        /* BeginBackup */
   11,        /* BeginVerify */
+  14,        /* DemandImage */
   9,        /* EndBackup */
   7,        /* GetBackupProgress */
   12,        /* GetChecksums */
@@ -18589,7 +18835,7 @@ const ProtobufCServiceDescriptor raftoral__cluster_service__descriptor =
   "ClusterService",
   "Raftoral__ClusterService",
   "raftoral",
-  14,
+  15,
   raftoral__cluster_service__method_descriptors,
   raftoral__cluster_service__method_indices_by_name
 };
@@ -18704,6 +18950,14 @@ void raftoral__cluster_service__stop_cluster(ProtobufCService *service,
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
   service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__cluster_service__demand_image(ProtobufCService *service,
+                                             const Raftoral__DemandImageRequest *input,
+                                             Raftoral__DemandImageResponse_Closure closure,
+                                             void *closure_data)
+{
+  assert(service->descriptor == &raftoral__cluster_service__descriptor);
+  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
                                       Raftoral__ClusterService_ServiceDestroy destroy)

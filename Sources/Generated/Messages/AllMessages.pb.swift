@@ -198,6 +198,8 @@ package enum AllMessages {
         CompareAndSwapResponse.self,
         DeleteRequest.self,
         DeleteResponse.self,
+        DemandImageRequest.self,
+        DemandImageResponse.self,
         StopClusterRequest.self,
         StopClusterResponse.self,
         BeginVerifyRequest.self,

@@ -61,6 +61,7 @@ extension Method {
         Method("/raftoral.ClusterService/BeginVerify", role: .admin, audit: .admin, level: 8),
         Method("/raftoral.ClusterService/GetChecksums", role: .admin, audit: .none),
         Method("/raftoral.ClusterService/StopCluster", role: .admin, audit: .admin, level: 8, target: "groupId=2"),
+        Method("/raftoral.ClusterService/DemandImage", role: .admin, audit: .admin, level: 9, target: "groupId=1"),
         Method("/raftoral.DiagnosisService/GetOverview", role: .reader, audit: .none, namespace: .any, size: .largeAnswer, target: "namespace=1"),
         Method("/raftoral.DiagnosisService/GetWaits", role: .reader, audit: .none, namespace: .existing, size: .largeAnswer, target: "namespace=1"),
         Method("/raftoral.DiagnosisService/ListQueues", role: .reader, audit: .none, namespace: .existing, size: .largeAnswer, target: "namespace=1"),

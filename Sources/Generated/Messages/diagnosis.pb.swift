@@ -2211,8 +2211,11 @@ public struct NodeFacts: WireMessage {
     public var problems: [String]
     /// Of its workflow group.
     public var storeBytes: UInt64
+    /// The first one encrypts; an empty id stands for no encryption.
+    public var archiveKeyIDs: [[UInt8]]
+    public var isArchiveDamaged: Bool
 
-    public init(startedMilliseconds: Int64 = 0, memoryBytes: UInt64 = 0, cacheBytes: UInt64 = 0, cacheBytesMax: UInt64 = 0, diskFreeBytes: UInt64 = 0, certificateExpiryMilliseconds: Int64 = 0, backupMilliseconds: Int64 = 0, archiveLocation: String = "", archiveMilliseconds: Int64 = 0, problems: [String] = [], storeBytes: UInt64 = 0) {
+    public init(startedMilliseconds: Int64 = 0, memoryBytes: UInt64 = 0, cacheBytes: UInt64 = 0, cacheBytesMax: UInt64 = 0, diskFreeBytes: UInt64 = 0, certificateExpiryMilliseconds: Int64 = 0, backupMilliseconds: Int64 = 0, archiveLocation: String = "", archiveMilliseconds: Int64 = 0, problems: [String] = [], storeBytes: UInt64 = 0, archiveKeyIDs: [[UInt8]] = [], isArchiveDamaged: Bool = false) {
         self.startedMilliseconds = startedMilliseconds
         self.memoryBytes = memoryBytes
         self.cacheBytes = cacheBytes
@@ -2224,6 +2227,8 @@ public struct NodeFacts: WireMessage {
         self.archiveMilliseconds = archiveMilliseconds
         self.problems = problems
         self.storeBytes = storeBytes
+        self.archiveKeyIDs = archiveKeyIDs
+        self.isArchiveDamaged = isArchiveDamaged
     }
 }
 
@@ -2252,11 +2257,15 @@ extension NodeFacts: ProtobufMessage {
             archiveLocation: try FieldReader.text(raw.pointee.archive_location, "raftoral.NodeFacts.archive_location"),
             archiveMilliseconds: raw.pointee.archive_milliseconds,
             problems: try FieldReader.list(raw.pointee.n_problems, raw.pointee.problems) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.NodeFacts.problems") },
-            storeBytes: raw.pointee.store_bytes)
+            storeBytes: raw.pointee.store_bytes,
+            archiveKeyIDs: try FieldReader.list(raw.pointee.n_archive_key_ids, raw.pointee.archive_key_ids) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            isArchiveDamaged: raw.pointee.is_archive_damaged != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isArchiveDamaged { writer.varint(13, self.isArchiveDamaged ? 1 : 0) }
+        for element in self.archiveKeyIDs.reversed() { writer.bytes(12, element) }
         if self.storeBytes != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.storeBytes)) }
         for element in self.problems.reversed() { writer.text(10, element) }
         if self.archiveMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.archiveMilliseconds)) }

@@ -2005,14 +2005,17 @@ public struct ArchiveProgress: WireMessage {
     public var isCutOff: Bool
     /// The sender follows such a leader, and can use the store.
     public var offersToLead: Bool
+    /// Of the newest image.
+    public var imageIndex: LogIndex
 
-    public init(locationChecksum: UInt32 = 0, archivedIndex: LogIndex = 0, ageMilliseconds: UInt64 = 0, firstIndex: LogIndex = 0, isCutOff: Bool = false, offersToLead: Bool = false) {
+    public init(locationChecksum: UInt32 = 0, archivedIndex: LogIndex = 0, ageMilliseconds: UInt64 = 0, firstIndex: LogIndex = 0, isCutOff: Bool = false, offersToLead: Bool = false, imageIndex: LogIndex = 0) {
         self.locationChecksum = locationChecksum
         self.archivedIndex = archivedIndex
         self.ageMilliseconds = ageMilliseconds
         self.firstIndex = firstIndex
         self.isCutOff = isCutOff
         self.offersToLead = offersToLead
+        self.imageIndex = imageIndex
     }
 }
 
@@ -2036,11 +2039,13 @@ extension ArchiveProgress: ProtobufMessage {
             ageMilliseconds: raw.pointee.age_milliseconds,
             firstIndex: try FieldReader.identifier(raw.pointee.first_index, "raftoral.ArchiveProgress.first_index"),
             isCutOff: raw.pointee.is_cut_off != 0,
-            offersToLead: raw.pointee.offers_to_lead != 0)
+            offersToLead: raw.pointee.offers_to_lead != 0,
+            imageIndex: try FieldReader.identifier(raw.pointee.image_index, "raftoral.ArchiveProgress.image_index"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.imageIndex.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.imageIndex.rawValue)) }
         if self.offersToLead { writer.varint(6, self.offersToLead ? 1 : 0) }
         if self.isCutOff { writer.varint(5, self.isCutOff ? 1 : 0) }
         if self.firstIndex.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.firstIndex.rawValue)) }
@@ -5156,6 +5161,98 @@ extension DeleteResponse: ProtobufMessage {
     }
 }
 
+/// Names the group, and what the operator accepts.
+public struct DemandImageRequest: WireMessage {
+    /// 0 stands for 1.
+    public var groupID: GroupID
+    /// `archive verify` is to pass over damage before the image.
+    public var acceptsDamage: Bool
+    /// No standby is or will be promoted from the objects that have vanished.
+    public var archiveIsGone: Bool
+    /// Nothing is demanded.
+    public var onlyChecks: Bool
+
+    public init(groupID: GroupID = 0, acceptsDamage: Bool = false, archiveIsGone: Bool = false, onlyChecks: Bool = false) {
+        self.groupID = groupID
+        self.acceptsDamage = acceptsDamage
+        self.archiveIsGone = archiveIsGone
+        self.onlyChecks = onlyChecks
+    }
+}
+
+extension DemandImageRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__DemandImageRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__demand_image_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DemandImageRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__demand_image_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.DemandImageRequest.group_id"),
+            acceptsDamage: raw.pointee.accepts_damage != 0,
+            archiveIsGone: raw.pointee.archive_is_gone != 0,
+            onlyChecks: raw.pointee.only_checks != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.onlyChecks { writer.varint(4, self.onlyChecks ? 1 : 0) }
+        if self.archiveIsGone { writer.varint(3, self.archiveIsGone ? 1 : 0) }
+        if self.acceptsDamage { writer.varint(2, self.acceptsDamage ? 1 : 0) }
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+    }
+}
+
+/// The demand is met when `image_index` has reached `wanted_index`.
+public struct DemandImageResponse: WireMessage {
+    public var wantedIndex: LogIndex
+    /// Of the newest image that can be restored.
+    public var imageIndex: LogIndex
+    /// All workflow groups.
+    public var groupIDs: [GroupID]
+
+    public init(wantedIndex: LogIndex = 0, imageIndex: LogIndex = 0, groupIDs: [GroupID] = []) {
+        self.wantedIndex = wantedIndex
+        self.imageIndex = imageIndex
+        self.groupIDs = groupIDs
+    }
+}
+
+extension DemandImageResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__DemandImageResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__demand_image_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DemandImageResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__demand_image_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            wantedIndex: try FieldReader.identifier(raw.pointee.wanted_index, "raftoral.DemandImageResponse.wanted_index"),
+            imageIndex: try FieldReader.identifier(raw.pointee.image_index, "raftoral.DemandImageResponse.image_index"),
+            groupIDs: try FieldReader.list(raw.pointee.n_group_ids, raw.pointee.group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.DemandImageResponse.group_ids") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.groupIDs.isEmpty { let mark = writer.count; for element in self.groupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(3, since: mark) }
+        if self.imageIndex.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.imageIndex.rawValue)) }
+        if self.wantedIndex.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.wantedIndex.rawValue)) }
+    }
+}
+
 /// Names the cluster that is to stop.
 public struct StopClusterRequest: WireMessage {
     /// Any other cluster refuses the call.
@@ -6971,6 +7068,7 @@ public enum ClusterServicePath {
     public static let beginVerify = "/raftoral.ClusterService/BeginVerify"
     public static let getChecksums = "/raftoral.ClusterService/GetChecksums"
     public static let stopCluster = "/raftoral.ClusterService/StopCluster"
+    public static let demandImage = "/raftoral.ClusterService/DemandImage"
 }
 
 extension JoinRequest: MethodRequest {
@@ -7041,4 +7139,9 @@ extension GetChecksumsRequest: MethodRequest {
 extension StopClusterRequest: MethodRequest {
     package typealias Answer = StopClusterResponse
     package static var methodPath: String { ClusterServicePath.stopCluster }
+}
+
+extension DemandImageRequest: MethodRequest {
+    package typealias Answer = DemandImageResponse
+    package static var methodPath: String { ClusterServicePath.demandImage }
 }

@@ -29,6 +29,9 @@ package struct ArchiveKeys: Sendable {
     /// Anybody with access to the bucket can forge an object that is not encrypted, so a reader with a key refuses it by default.
     private(set) var acceptsPlain = true
 
+    /// An empty id stands for no encryption. New objects get the first one.
+    var ids: [[UInt8]] { keys.map(\.id) + (acceptsPlain ? [[]] : []) }
+
     private init() {}
 
     /// Without a file, nothing is encrypted. Blocks.

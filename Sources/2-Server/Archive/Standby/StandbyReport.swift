@@ -20,7 +20,7 @@ package struct StandbyReport: Equatable, Sendable {
 
     package init(_ record: StandbyRecord, keys: ArchiveKeys) {
         self.record = record
-        keyIDs = keys.keys.map(\.id) + (keys.acceptsPlain ? [[]] : [])
+        keyIDs = keys.ids
     }
 
     package var message: DescribeStandbyResponse {

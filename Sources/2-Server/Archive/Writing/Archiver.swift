@@ -22,6 +22,7 @@ package final class Archiver: GroupService {
     private let group: any Group
     private let log: LogWriter
     private let images: ImageWriter
+    private let checks: ArchiveChecks
     private let handover: Handover
     private let logJob: Job
     private let imageJob: Job
@@ -34,6 +35,7 @@ package final class Archiver: GroupService {
     package static func start(
         in cluster: Cluster, store: any ObjectStore, keys: ArchiveKeys, isProbed: Bool = true, bugs: ArchiveBugs = []
     ) -> Archiver? {
+        cluster.node.archive.keyIDs = keys.ids
         guard cluster.group.id != .spare else { return nil }
         let node = cluster.node
         let chain = ArchiveChain(
@@ -53,6 +55,7 @@ package final class Archiver: GroupService {
         (self.chain, node, group, self.configuration) = (chain, cluster.node, cluster.group, configuration)
         images = ImageWriter(chain, source, group, configuration)
         log = LogWriter(chain, source, group, images, pace: configuration.pace)
+        checks = ArchiveChecks(chain, images, node)
         handover = Handover(chain, source, node)
         // A lease is renewed after a quarter of the bound, and must be archived well before it ends.
         let interval = min(configuration.pace.uploadMilliseconds, (configuration.lagMillisecondsMax ?? .max) / 8)
@@ -69,8 +72,10 @@ package final class Archiver: GroupService {
     }
 
     package func tick() {
+        node.archive.isDamaged = group.isLeader && images.isDamaged
+        if node.archive.index > 0, node.phase == .running { checks.tryKeys() }
         guard group.isLeader, group.protocolLevel >= Self.protocolLevel else {
-            for job in [logJob, imageJob, pruneJob] { job.error = nil }
+            for job in [logJob, imageJob, pruneJob, checks.proofJob] { job.error = nil }
             node.archive.failure = nil
             handover.follow()
             return images.abandon()
@@ -84,6 +89,7 @@ package final class Archiver: GroupService {
         imageJob.runIfDue { [images, log, logJob] () throws(ArchiveError) in
             try await images.uploadIfDue(after: log.end, lacking: log.lackingIndex, mayBegin: logJob.failure == nil)
         }
+        if let end = log.end, logJob.failure == nil { checks.prove(upTo: end) }
         guard let keep = configuration.keepMilliseconds, logJob.failure == nil else { return }
         pruneJob.runIfDue { [self] () throws(ArchiveError) in try await prune(keeping: keep) }
     }
@@ -109,7 +115,8 @@ package final class Archiver: GroupService {
         guard group.protocolLevel >= Self.protocolLevel else {
             return ["the archive begins when all nodes run this release: upgrade the others"]
         }
-        var problems = [logJob, imageJob, pruneJob].compactMap(\.failure) + log.notices
+        var problems =
+            [logJob, imageJob, pruneJob, checks.proofJob].compactMap(\.failure) + log.notices + checks.problems
         let age = node.archive.ageMilliseconds
         if group.isLeader, age > Self.archiveWarningMilliseconds {
             let cause = log.awaited.map { "It waits for \($0)" } ?? "Check the bucket and the way to it"
@@ -129,7 +136,7 @@ package final class Archiver: GroupService {
             "Time of the newest image that this node has seen as the leader.",
             Double(images.newest?.lastMilliseconds ?? 0) / 1000)
         exposition.counter("raftoral_archive_gaps_total", "Gaps that this node has left in the archive.", log.gapCount)
-        for (name, job) in [("log", logJob), ("image", imageJob), ("prune", pruneJob)] {
+        for (name, job) in [("log", logJob), ("image", imageJob), ("prune", pruneJob), ("check", checks.proofJob)] {
             exposition.counter(
                 "raftoral_archive_failures_total", "Failed attempts to update the archive.", job.failureCount,
                 [("work", name)])

@@ -17,14 +17,15 @@ final class ImageWriter {
         }
     }
 
-    /// The leader checks this often that the archive still has its newest image.
-    private static let imageCheckInterval = Nanoseconds.seconds(60)
     /// An image whose upload makes no progress for so long is removed from the node's disk.
     private static let imageUploadPatience = Nanoseconds.seconds(120)
     /// The shortest pause after the node's disk has failed to make or keep an image for the archive.
     private static let imageRetryPause = Nanoseconds.seconds(10)
     /// While the archive has so many unfinished images that a leader cannot delete, it begins only one image a day.
     private static let abandonedImageCountMax = 3
+
+    /// When the archive is damaged again and again, the pause before the next image doubles up to this time.
+    private static let healingPauseMax = Nanoseconds.seconds(3_600)
 
     var onUploaded: () -> Void = {}
     /// The manifest of the newest image in the archive.
@@ -36,8 +37,11 @@ final class ImageWriter {
     private let group: any Group
     private let configuration: ArchiveConfiguration
     private var upload: Upload?
-    private var located: ChainedImage?
-    private var checked: (term: Term, at: Nanoseconds)?
+    /// The term in which `newest` was looked up.
+    private var newestTerm: Term?
+    /// What this leader has found, and the entry that the image after it needs.
+    private(set) var damage: (cause: String, index: LogIndex, at: Nanoseconds)?
+    private var healingPause: Nanoseconds = 0
     private var pause: (error: ArchiveError, retryAt: Nanoseconds)?
     private var begunAt: Nanoseconds?
     /// The last image that this node has begun, until it sends the claim.
@@ -48,6 +52,20 @@ final class ImageWriter {
     }
 
     private var node: NodeContext { group.node }
+
+    var knowsNewest: Bool { newestTerm == group.term }
+    var isDamaged: Bool { knowsNewest && damage?.index ?? 0 > newest?.last ?? 0 }
+    func forgetNewest() { newestTerm = nil }
+
+    /// The last link may be the damaged one, so the image needs a later entry.
+    func didFind(_ error: ArchiveError) {
+        reached("a leader finds damage in its archive")
+        let now = node.clock.now
+        let isRepeated = damage.map { now < $0.at + healingPause + Self.healingPauseMax } ?? false
+        healingPause = isRepeated ? min(max(2 * healingPause, Self.imageRetryPause), Self.healingPauseMax) : 0
+        damage = (error.cause, group.appliedIndex + 1, now)
+        node.log(.error, "the archive is damaged, and gets a new image", ["reason": "\(error.cause)"])
+    }
 
     func abandon() {
         upload.take()?.file.remove()
@@ -82,6 +100,10 @@ final class ImageWriter {
         try await findNewest(end)
         if let lacking { return own?.last ?? 0 < lacking }
         guard let end, group.appliedIndex > newest?.last ?? 0 else { return false }
+        if source.memory.wantedIndex > newest?.last ?? 0 { return true }
+        if isDamaged, let damage {
+            return group.appliedIndex >= damage.index && node.clock.now >= damage.at + healingPause
+        }
         guard let newest else { return true }
         let pace = configuration.pace
         let ageMax = min(pace.imageMilliseconds, configuration.keepMilliseconds ?? .max)
@@ -91,27 +113,20 @@ final class ImageWriter {
             || end.logByteCount > newest.logByteCount + max(source.storeByteCount, pace.logBeforeImageByteCountMin)
     }
 
-    /// An image that has lost a part, its manifest or its link in the chain is replaced.
     private func findNewest(_ end: ObjectHeader?) async throws(ArchiveError) {
+        guard !knowsNewest else { return }
         let (term, images) = (group.term, ArchiveImages(chain))
-        if let checked, checked.term == term, node.clock.now < checked.at + Self.imageCheckInterval { return }
-        var found: ObjectHeader?
-        if let name = checked?.term == term ? newest?.image : try await images.complete().last {
+        var (found, lack) = (nil as ObjectHeader?, nil as ArchiveError?)
+        if let name = try await images.complete().last {
             found = try await images.manifestIfWhole(name)
-            if name.index <= end?.last ?? 0, try await !isLinked(name) { found = nil }
+            if found == nil { lack = .damaged(object: chain.describe(name), reason: "the image is not whole") }
+        } else if end != nil {
+            // Only a chain that continues another one begins without an image.
+            let first = try await unlessDamaged { () throws(ArchiveError) in try await chain.header(1) }
+            if first == nil || first?.image != nil { lack = chain.lackOfImage }
         }
-        (newest, checked) = (found, (term, node.clock.now))
-    }
-
-    private func isLinked(_ image: ImageName) async throws(ArchiveError) -> Bool {
-        do {
-            if let located, located.name == image { return try await chain.header(located.logName) != nil }
-            located = try await ArchiveImages(chain).locate(image)
-            return located != nil
-        } catch {
-            if case .store = error { throw error }
-            return false
-        }
+        (newest, newestTerm) = (found, term)
+        if let lack, !isDamaged { didFind(lack) }
     }
 
     /// Each upload begins with this, so the parts of failed ones do not add up.
@@ -166,6 +181,12 @@ final class ImageWriter {
         guard upload.checksum == upload.file.checksum else {
             throw .storage(
                 .damaged(file: "the copy of the state store", offset: 0, reason: "it changed during its upload"))
+        }
+        let damages = [damage?.index ?? 0, source.memory.damageIndex]
+        if damages.contains(where: { newest?.last ?? 0 < $0 && $0 <= upload.name.index }) {
+            _ = try await inStore { () throws(ObjectStoreError) in
+                try await chain.store.create(chain.names.healing(of: upload.name), [])
+            }
         }
         unclaimed = nil
         guard try await AbandonedImages(chain).claimAsComplete(upload.name) else { return abandon() }

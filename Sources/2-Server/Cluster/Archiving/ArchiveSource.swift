@@ -20,6 +20,7 @@ package final class ArchiveSource {
     /// Answers to heartbeats say that this follower can use the store.
     package var offersToLead = false
     private let group: RaftGroup
+    private let local: LocalGroup
     private let node: NodeContext
     private let peers: PeerTable
     private let durableLog: DurableLog
@@ -36,6 +37,7 @@ package final class ArchiveSource {
         (self.group, node, self.peers, self.durableLog, self.stores) = (
             group.raft, group.node, peers, durableLog, stores
         )
+        local = group
         // Both sides of a split use the same indexes, and a late heartbeat of the other side must give no lease.
         let folder = location.split(separator: "/").joined(separator: "/")
         locationChecksum =
@@ -60,6 +62,23 @@ package final class ArchiveSource {
     /// A leader without a successor archives its last entries before it shuts down.
     var isWorthAwaiting: Bool { group.isLeader && node.archive.index > 0 && node.archive.failure == nil }
 
+    // MARK: - What the log remembers
+
+    /// It is empty unless it is about this node's --archive.
+    package var memory: ArchiveMemory {
+        let memory = group.machine.fence.archive
+        return memory.place == locationChecksum ? memory : ArchiveMemory()
+    }
+
+    /// Precondition: the cluster has protocol level 9.
+    package func note(
+        _ note: ArchiveMemory.Note, _ index: LogIndex = 0, completion: @escaping (CommandError?) -> Void = { _ in }
+    ) {
+        local.replicate(FenceEntry.archive(note, index, place: locationChecksum).encoded, nil, byteCountMax: .max) {
+            if case .failure(let error) = $0 { completion(error) } else { completion(nil) }
+        }
+    }
+
     // MARK: - Keeping the log
 
     func neededIndex(of id: GroupID) -> LogIndex? {
@@ -77,12 +96,13 @@ package final class ArchiveSource {
         return ArchiveProgress(
             locationChecksum: locationChecksum, archivedIndex: node.archive.index,
             ageMilliseconds: node.archive.ageMilliseconds, firstIndex: firstIndex, isCutOff: isCutOff,
-            offersToLead: offersToLead)
+            offersToLead: offersToLead, imageIndex: node.archive.imageIndex)
     }
 
     func record(_ progress: ArchiveProgress, of peer: NodeID) {
         guard progress.locationChecksum == locationChecksum, peers.isMember(peer) else { return }
         peerProgress[peer] = progress
+        if peer == group.leader { node.archive.imageIndex = progress.imageIndex }
         node.archive.advance(to: progress.archivedIndex, ageMilliseconds: progress.ageMilliseconds)
     }
 

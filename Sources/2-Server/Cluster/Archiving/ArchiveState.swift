@@ -6,6 +6,12 @@ package final class ArchiveState {
     package private(set) var index: LogIndex = 0
     /// Why this node's last attempt to extend the archive has failed. Nil after a success, and on a follower.
     package var failure: String?
+    /// Of the newest image that the chain has reached; 0: not known.
+    package var imageIndex: LogIndex = 0
+    /// This leader has found that the newest state cannot be restored.
+    package var isDamaged = false
+    /// As `ArchiveKeys.ids`.
+    package var keyIDs: [[UInt8]] = []
     private let clock: any Clock
     private var advancedAt: Nanoseconds
     private var advancedAgeMilliseconds: UInt64 = 0

@@ -10,6 +10,7 @@ import RaftoralRaft
 /// - 3, unbind: the index of the renewal that has lifted the bound. That entry is archived, or the archive is
 ///   abandoned.
 /// - 4, stop: the length and the id of the cluster that a seal names; empty in a planned switch.
+/// - 5, archive: the note (1 byte), the index that it names, and the place (4 bytes).
 package enum FenceEntry: Equatable, Sendable {
     /// The proposer asks for a lease of this length. Without a bound, it states that it serves without a lease.
     /// `members` are those of the group, as the proposer knows them.
@@ -20,6 +21,7 @@ package enum FenceEntry: Equatable, Sendable {
     case unbind(lift: LogIndex)
     /// No later command takes effect. The successor is the cluster that a seal names; it is empty in a planned switch.
     case stop(successor: String)
+    case archive(ArchiveMemory.Note, LogIndex, place: UInt32)
 
     /// No protobuf message begins with this byte, and no `VerifyMark`.
     private static let prefix: UInt8 = 1
@@ -47,6 +49,11 @@ package enum FenceEntry: Equatable, Sendable {
         case .stop(let successor):
             writer.append(UInt8(4))
             writer.append(text: successor)
+        case .archive(let note, let index, let place):
+            writer.append(UInt8(5))
+            writer.append(note.rawValue)
+            writer.append(varint: index.rawValue)
+            writer.append(fixed: place)
         }
         return writer.bytes
     }
@@ -69,6 +76,9 @@ package enum FenceEntry: Equatable, Sendable {
         case 2: return .release(NodeID(try reader.varint()), renewal: LogIndex(try reader.varint()))
         case 3: return .unbind(lift: LogIndex(try reader.varint()))
         case 4: return .stop(successor: try reader.text())
+        case 5:
+            guard let note = ArchiveMemory.Note(rawValue: try reader.byte()) else { fallthrough }
+            return .archive(note, LogIndex(try reader.varint()), place: try reader.fixed32())
         default: throw MalformedBytes(offset: 0, expected: "a kind of fence entry")
         }
     }

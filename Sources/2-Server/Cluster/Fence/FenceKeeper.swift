@@ -92,13 +92,11 @@ final class FenceKeeper {
 
     func register(on router: Router) {
         router.serve { [self, unowned router] (call, request: StopClusterRequest) in
-            let wanted = max(request.groupID, .firstWorkflows)
-            guard wanted != group.id, request.clusterID == node.clusterID else { return stop(call, request) }
-            guard group.membership.workflowGroups.contains(wanted) else {
-                return call.fail(.failedPrecondition, "the cluster has no group \(wanted): see 'raftoral group list'")
+            if request.clusterID == node.clusterID, group.forwards(request, to: request.groupID, by: router, for: call)
+            {
+                return
             }
-            let timeout = Nanoseconds.milliseconds(node.limits.node.proposalTimeoutMilliseconds)
-            router.call(request, in: wanted, timeout: timeout) { call.complete($0) }
+            stop(call, request)
         }
     }
 

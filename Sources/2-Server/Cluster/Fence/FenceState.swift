@@ -29,6 +29,7 @@ package struct FenceState: Equatable, Sendable {
 
     private(set) var phase = Phase.open
     private(set) var records: [Record] = []
+    private(set) var archive = ArchiveMemory()
     package private(set) var stop: Stop?
     /// The time of the newest entry that the fence has taken. The cluster's time must not go back behind it.
     package private(set) var newestMilliseconds: Int64 = 0
@@ -61,6 +62,7 @@ package struct FenceState: Equatable, Sendable {
         case .renewal(let bound, let members): renew(bound, members, entry)
         case .release(let node, let renewal): records.removeAll { $0.node == node && $0.index == renewal }
         case .unbind(let lift): if phase == .lifted(lift) { phase = .open }
+        case .archive(let note, let index, let place): archive.take(note, naming: index, about: place, at: entry.index)
         case .stop(let successor): stop = Stop(index: entry.index, successor: successor)
         }
         return stop != nil || phase != phaseBefore || self[entry.origin.node]?.boundMilliseconds != boundBefore
@@ -100,6 +102,7 @@ package struct FenceState: Equatable, Sendable {
         }
         writer.append(varint: stop?.index.rawValue ?? 0)
         writer.append(text: stop?.successor ?? "")
+        if archive != ArchiveMemory() { archive.write(to: &writer) }
         return writer.bytes
     }
 
@@ -120,6 +123,7 @@ package struct FenceState: Equatable, Sendable {
         }
         let found = Stop(index: LogIndex(try reader.varint()), successor: try reader.text())
         stop = found.index > 0 ? found : nil
+        if reader.offset < bytes.count { archive = try .read(from: &reader) }
         try reader.end()
     }
 }

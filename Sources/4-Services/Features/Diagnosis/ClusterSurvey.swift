@@ -115,6 +115,8 @@ extension ClusterSurvey.Result {
         // A restore needs all groups, so the oldest one counts.
         report.backupMilliseconds = highest(\.backupMilliseconds).map(\.value).min() ?? 0
         report.archiveMilliseconds = highest(\.archiveMilliseconds).map(\.value).min() ?? 0
+        if answers.values.contains(where: { $0.facts?.isArchiveDamaged == true }) { report.archiveMilliseconds = 0 }
+        report.notes += keyNotes.prefix(2)
         if Set(report.nodes.compactMap { $0.facts?.archiveLocation.split(separator: "/") }).count > 1 {
             report.notes.append("The nodes differ in --archive, and only the leader uploads: give all the same value.")
         }
@@ -129,6 +131,18 @@ extension ClusterSurvey.Result {
         status.workflowGroups.map { group in
             let facts = status.members.filter { $0.group == group }.compactMap { answers[$0.nodeID]?.facts }
             return (group, facts.map(fact).max() ?? 0)
+        }
+    }
+
+    /// Any node may lead, so each has to know the keys with which the others would write.
+    private var keyNotes: [String] {
+        let nodes = answers.keys.ordered().map { (id: $0, keys: answers[$0]?.facts?.archiveKeyIDs ?? []) }.filter {
+            !$0.keys.isEmpty
+        }
+        return nodes.reversed().compactMap { writer in
+            nodes.first { !$0.keys.contains(writer.keys[0]) }.map {
+                "Node \($0.id) lacks the archive key of node \(writer.id): give all nodes the same --archive-key-file, with all keys."
+            }
         }
     }
 

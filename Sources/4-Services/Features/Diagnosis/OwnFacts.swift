@@ -46,7 +46,8 @@ final class OwnFacts: GroupService {
                 archiveLocation: node.configuration.archive?.location ?? "",
                 archiveMilliseconds: node.archive.index == 0
                     ? 0 : node.clock.wallMilliseconds - Int64(node.archive.ageMilliseconds),
-                problems: node.problems.sentences, storeBytes: workflows.group.storeByteCount)
+                problems: node.problems.sentences, storeBytes: workflows.group.storeByteCount,
+                archiveKeyIDs: node.archive.keyIDs, isArchiveDamaged: node.archive.isDamaged)
             call.respond(
                 GetNodeReportResponse(
                     nodeID: node.id, clusterID: node.clusterID, version: Version.text, facts: facts,

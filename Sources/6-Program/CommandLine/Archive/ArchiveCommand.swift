@@ -10,8 +10,8 @@ extension Cut.Choice: RaftoralClientCommands.Choice {}
 struct ArchiveCommand: NamedCommand {
     static let info = CommandInfo(
         name: "archive", summary: "Show and check an archive, and make a backup of any time in it.",
-        details: "These commands read the bucket or the folder, and call no node.",
-        subcommands: [List.self, Log.self, Extract.self, Verify.self, Prune.self])
+        details: "These commands read the bucket or the folder. Only 'image' calls a node.",
+        subcommands: [List.self, Log.self, Extract.self, Verify.self, Prune.self, ArchiveImageCommand.self])
 
     struct Options: ArgumentGroup {
         @Include var location: ArchiveLocation

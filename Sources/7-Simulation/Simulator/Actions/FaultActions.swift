@@ -1,3 +1,4 @@
+import RaftoralMessages
 import RaftoralBase
 
 extension Action {
@@ -89,6 +90,9 @@ extension Action {
         cluster("slowBucket", .promotions, rarely: .init(counts: 0...1), [.word(["50", "150"])]) { exam, step in
             let time = Nanoseconds.milliseconds(UInt64(step[0]) ?? 1)
             exam.cluster.archive?.bucket.latency = time / 2...time
+        },
+        cluster("demandImage", .promotions, rarely: .init(counts: 0...2), if: { $0.hasArchive }) { exam, _ in
+            exam.perform { [caller = exam.clients.caller] in _ = await caller.send(DemandImageRequest()) }
         },
         cluster("loseObject", .lastingFaults, weight: 6, rarely: .once, if: { $0.hasArchive }) {
             $0.lastingFaults.loseObject(choice: $0.choice($1))

@@ -14,14 +14,6 @@ struct ExpectedFailure: Sendable {
 
     static let all: [ExpectedFailure] = [
         .init(
-            name: "a lost object makes the archive useless", issue: 73, rules: [.archiveRestores],
-            plan: """
-                nodes 1 shards 1 archive true
-                1 0 start a cron refuse complete
-                2 5000 loseObject
-                """
-        ) { $0.has("loseObject") },
-        .init(
             name: "a replaced cluster serves again", issue: 73, rules: [.replacedClusterRests],
             plan: """
                 nodes 1 shards 1 archive true

@@ -1214,10 +1214,16 @@ struct  Raftoral__NodeFacts
    * of its workflow group
    */
   uint64_t store_bytes;
+  /*
+   * the first one encrypts; an empty id stands for no encryption
+   */
+  size_t n_archive_key_ids;
+  ProtobufCBinaryData *archive_key_ids;
+  protobuf_c_boolean is_archive_damaged;
 };
 #define RAFTORAL__NODE_FACTS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__node_facts__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0,NULL, 0 }
 
 
 struct  Raftoral__ClusterEvent

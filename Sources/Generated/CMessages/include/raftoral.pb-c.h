@@ -131,6 +131,8 @@ typedef struct Raftoral__CompareAndSwapRequest Raftoral__CompareAndSwapRequest;
 typedef struct Raftoral__CompareAndSwapResponse Raftoral__CompareAndSwapResponse;
 typedef struct Raftoral__DeleteRequest Raftoral__DeleteRequest;
 typedef struct Raftoral__DeleteResponse Raftoral__DeleteResponse;
+typedef struct Raftoral__DemandImageRequest Raftoral__DemandImageRequest;
+typedef struct Raftoral__DemandImageResponse Raftoral__DemandImageResponse;
 typedef struct Raftoral__StopClusterRequest Raftoral__StopClusterRequest;
 typedef struct Raftoral__StopClusterResponse Raftoral__StopClusterResponse;
 typedef struct Raftoral__BeginVerifyRequest Raftoral__BeginVerifyRequest;
@@ -1169,10 +1171,14 @@ struct  Raftoral__ArchiveProgress
    * the sender follows such a leader, and can use the store
    */
   protobuf_c_boolean offers_to_lead;
+  /*
+   * of the newest image
+   */
+  uint64_t image_index;
 };
 #define RAFTORAL__ARCHIVE_PROGRESS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__archive_progress__descriptor) \
-    , 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0 }
 
 
 /*
@@ -2767,6 +2773,56 @@ struct  Raftoral__DeleteResponse
 #define RAFTORAL__DELETE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__delete_response__descriptor) \
     , 0 }
+
+
+/*
+ * Names the group, and what the operator accepts.
+ */
+struct  Raftoral__DemandImageRequest
+{
+  ProtobufCMessage base;
+  /*
+   * 0 stands for 1
+   */
+  uint64_t group_id;
+  /*
+   * `archive verify` is to pass over damage before the image
+   */
+  protobuf_c_boolean accepts_damage;
+  /*
+   * no standby is or will be promoted from the objects that have vanished
+   */
+  protobuf_c_boolean archive_is_gone;
+  /*
+   * nothing is demanded
+   */
+  protobuf_c_boolean only_checks;
+};
+#define RAFTORAL__DEMAND_IMAGE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__demand_image_request__descriptor) \
+    , 0, 0, 0, 0 }
+
+
+/*
+ * The demand is met when `image_index` has reached `wanted_index`.
+ */
+struct  Raftoral__DemandImageResponse
+{
+  ProtobufCMessage base;
+  uint64_t wanted_index;
+  /*
+   * of the newest image that can be restored
+   */
+  uint64_t image_index;
+  /*
+   * all workflow groups
+   */
+  size_t n_group_ids;
+  uint64_t *group_ids;
+};
+#define RAFTORAL__DEMAND_IMAGE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__demand_image_response__descriptor) \
+    , 0, 0, 0,NULL }
 
 
 /*
@@ -5583,6 +5639,44 @@ Raftoral__DeleteResponse *
 void   raftoral__delete_response__free_unpacked
                      (Raftoral__DeleteResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__DemandImageRequest methods */
+void   raftoral__demand_image_request__init
+                     (Raftoral__DemandImageRequest         *message);
+size_t raftoral__demand_image_request__get_packed_size
+                     (const Raftoral__DemandImageRequest   *message);
+size_t raftoral__demand_image_request__pack
+                     (const Raftoral__DemandImageRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__demand_image_request__pack_to_buffer
+                     (const Raftoral__DemandImageRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__DemandImageRequest *
+       raftoral__demand_image_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__demand_image_request__free_unpacked
+                     (Raftoral__DemandImageRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__DemandImageResponse methods */
+void   raftoral__demand_image_response__init
+                     (Raftoral__DemandImageResponse         *message);
+size_t raftoral__demand_image_response__get_packed_size
+                     (const Raftoral__DemandImageResponse   *message);
+size_t raftoral__demand_image_response__pack
+                     (const Raftoral__DemandImageResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__demand_image_response__pack_to_buffer
+                     (const Raftoral__DemandImageResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__DemandImageResponse *
+       raftoral__demand_image_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__demand_image_response__free_unpacked
+                     (Raftoral__DemandImageResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__StopClusterRequest methods */
 void   raftoral__stop_cluster_request__init
                      (Raftoral__StopClusterRequest         *message);
@@ -6617,6 +6711,12 @@ typedef void (*Raftoral__DeleteRequest_Closure)
 typedef void (*Raftoral__DeleteResponse_Closure)
                  (const Raftoral__DeleteResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__DemandImageRequest_Closure)
+                 (const Raftoral__DemandImageRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__DemandImageResponse_Closure)
+                 (const Raftoral__DemandImageResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__StopClusterRequest_Closure)
                  (const Raftoral__StopClusterRequest *message,
                   void *closure_data);
@@ -7202,6 +7302,10 @@ struct Raftoral__ClusterService_Service
                        const Raftoral__StopClusterRequest *input,
                        Raftoral__StopClusterResponse_Closure closure,
                        void *closure_data);
+  void (*demand_image)(Raftoral__ClusterService_Service *service,
+                       const Raftoral__DemandImageRequest *input,
+                       Raftoral__DemandImageResponse_Closure closure,
+                       void *closure_data);
 };
 typedef void (*Raftoral__ClusterService_ServiceDestroy)(Raftoral__ClusterService_Service *);
 void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
@@ -7223,7 +7327,8 @@ void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
       function_prefix__ ## upgrade,\
       function_prefix__ ## begin_verify,\
       function_prefix__ ## get_checksums,\
-      function_prefix__ ## stop_cluster  }
+      function_prefix__ ## stop_cluster,\
+      function_prefix__ ## demand_image  }
 void raftoral__cluster_service__join(ProtobufCService *service,
                                      const Raftoral__JoinRequest *input,
                                      Raftoral__JoinResponse_Closure closure,
@@ -7279,6 +7384,10 @@ void raftoral__cluster_service__get_checksums(ProtobufCService *service,
 void raftoral__cluster_service__stop_cluster(ProtobufCService *service,
                                              const Raftoral__StopClusterRequest *input,
                                              Raftoral__StopClusterResponse_Closure closure,
+                                             void *closure_data);
+void raftoral__cluster_service__demand_image(ProtobufCService *service,
+                                             const Raftoral__DemandImageRequest *input,
+                                             Raftoral__DemandImageResponse_Closure closure,
                                              void *closure_data);
 
 /* --- descriptors --- */
@@ -7409,6 +7518,8 @@ extern const ProtobufCMessageDescriptor raftoral__compare_and_swap_request__desc
 extern const ProtobufCMessageDescriptor raftoral__compare_and_swap_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__delete_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__delete_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__demand_image_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__demand_image_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__stop_cluster_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__stop_cluster_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__begin_verify_request__descriptor;

@@ -109,6 +109,10 @@ final class FormerFailureTests: XCTestCase {
         1 0 start a cron refuse complete
         2 5000 loseObject
         """,
+        "a replaced cluster serves again": """
+        nodes 1 shards 1 archive true
+        1 0 promote afterOutage oldReturns
+        """,
     ]
 
     func testNoneBreaksARule() throws {

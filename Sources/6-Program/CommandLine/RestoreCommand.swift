@@ -43,6 +43,9 @@ struct RestoreCommand: ProgramCommand {
             if pauseSchedules {
                 Console.out("  Schedules paused: \(pausedCount). Let each continue with: raftoral schedule unpause ID")
             }
+            if options.join == nil {
+                Console.out("  A restore does not stop the old cluster. Unless this is a drill, keep its nodes down.")
+            }
             options.printNextSteps(for: new, in: outcome.membership, directory: dataDirectory) {
                 "restore --from \((try? FileDisk().list(from)) == nil ? "…" : from) --group \($0)"
                     + (pauseSchedules ? " --pause-schedules" : "")

@@ -41,4 +41,25 @@ extension ArchiveChain {
         }
         return nil
     }
+
+    /// As `end`, for the cluster that writes this chain.
+    func ownEnd(reaching index: LogIndex) async throws(ArchiveError) -> ObjectHeader? {
+        if let end = try await end(reaching: index) { return end }
+        return try await deletedSeal()
+    }
+
+    /// The seal may be gone with this cluster's folder, while the first link of the successor still tells of it.
+    private func deletedSeal() async throws(ArchiveError) -> ObjectHeader? {
+        do {
+            for id in try await ArchiveChain.clusterIDs(in: store) {
+                let other = chain(of: id).chain(ofGroup: .firstWorkflows)
+                if let first = try await other.header(1), first.predecessor == clusterID {
+                    return first.next(.seal)
+                }
+            }
+        } catch {
+            if error.isTransient { throw error }
+        }
+        return nil
+    }
 }

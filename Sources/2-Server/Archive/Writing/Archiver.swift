@@ -24,6 +24,8 @@ package final class Archiver: GroupService {
     private let images: ImageWriter
     private let checks: ArchiveChecks
     private let handover: Handover
+    private let fence: Fence
+    private let lookJob: Job
     private let logJob: Job
     private let imageJob: Job
     private let pruneJob: Job
@@ -45,6 +47,7 @@ package final class Archiver: GroupService {
         archiver.log.isProbed = isProbed
         node.problems.add("archive") { [weak archiver] in archiver?.problems ?? [] }
         cluster.add(archiver)
+        archiver.lookForSeal()
         return archiver
     }
 
@@ -54,7 +57,7 @@ package final class Archiver: GroupService {
         }
         (self.chain, node, group, self.configuration) = (chain, cluster.node, cluster.group, configuration)
         images = ImageWriter(chain, source, group, configuration)
-        log = LogWriter(chain, source, group, images, pace: configuration.pace)
+        log = LogWriter(chain, source, group, images, cluster.fence, pace: configuration.pace)
         checks = ArchiveChecks(chain, images, node)
         handover = Handover(chain, source, node)
         // A lease is renewed after a quarter of the bound, and must be archived well before it ends.
@@ -62,8 +65,10 @@ package final class Archiver: GroupService {
         logJob = Job(node, every: interval, failing: "cannot upload entries to the archive")
         imageJob = Job(node, every: interval, failing: "cannot upload an image to the archive")
         pruneJob = Job(node, every: configuration.pace.pruneMilliseconds, failing: "cannot prune the archive")
-        log.boundMilliseconds = { [fence = cluster.fence] in fence.boundMilliseconds }
-        log.onSeal = cluster.fence.didMeetSeal
+        lookJob = Job(node, every: 300, failing: "cannot look for a seal in the archive")
+        fence = cluster.fence
+        // The founders of a split restart within their processes, and their source waits for them.
+        fence.watchSeals(looksFirst: source.machine.split?.phase != .frozen || source.machine.split?.plan != group.id)
         log.onImageWanted = { [imageJob] in imageJob.hurry() }
         images.onUploaded = { [logJob, pruneJob] in
             logJob.hurry()
@@ -71,7 +76,22 @@ package final class Archiver: GroupService {
         }
     }
 
+    private func lookForSeal() {
+        guard let look = fence.wantedLook else { return }
+        lookJob.runIfDue { [self] () throws(ArchiveError) in
+            _ = try await chain.floor()
+            fence.didHearStore(in: look, isDone: false)
+            let end = try await unlessDamaged { () throws(ArchiveError) in
+                try await chain.ownEnd(reaching: group.appliedIndex)
+            }
+            guard node.phase != .stopped else { return }
+            if let end, end.kind == .seal { fence.didMeetSeal(successor: end.members.clusterID) }
+            fence.didHearStore(in: look, isDone: true)
+        }
+    }
+
     package func tick() {
+        lookForSeal()
         node.archive.isDamaged = group.isLeader && images.isDamaged
         if node.archive.index > 0, node.phase == .running { checks.tryKeys() }
         guard group.isLeader, group.protocolLevel >= Self.protocolLevel else {

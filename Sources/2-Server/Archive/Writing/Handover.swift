@@ -74,7 +74,7 @@ final class Handover {
     }
 
     private func canContinueChain() async throws(ArchiveError) -> Bool {
-        let archived = node.archive.index
+        let archived = max(node.archive.index, source.memory.reachedIndex)
         let end = try await chain.end(reaching: archived)
         // A folder that is not mounted here looks empty. A node that lacks the next entries would hand back, or leave a gap.
         guard end?.last ?? 0 >= archived, end.map({ source.firstIndex <= $0.last + 1 }) ?? true else { return false }

@@ -18,8 +18,7 @@ final class LogWriter {
     private static let unknownGroupPatience = Nanoseconds.seconds(60)
 
     var isProbed = true
-    var boundMilliseconds: () -> UInt64? = { nil }
-    var onSeal: (_ successor: String) -> Void = { _ in }
+
     var onImageWanted: () -> Void = {}
     /// The last link that this node has seen. Nil: the chain has not begun, or `knowsEnd` is false.
     private(set) var end: ObjectHeader?
@@ -31,6 +30,7 @@ final class LogWriter {
     private let group: any Group
     private let images: ImageWriter
     private let pace: ArchivePace
+    private let fence: Fence
     /// The term in which `end` was looked up. Other leaders may have added many links since.
     private var endTerm: Term?
     private var endAt: Nanoseconds = 0
@@ -41,18 +41,27 @@ final class LogWriter {
     private var transferAt: Nanoseconds = 0
     private var lackingSince: Nanoseconds?
     private var gapAt: Nanoseconds?
-    private var hasLostObjects = false
+    private var lossAt: Nanoseconds?
+    private var notedAt: Nanoseconds?
     private var awaitedParent: GroupID?
     private var unknownGroupSince: Nanoseconds?
 
-    init(_ chain: ArchiveChain, _ source: ArchiveSource, _ group: any Group, _ images: ImageWriter, pace: ArchivePace) {
+    init(
+        _ chain: ArchiveChain, _ source: ArchiveSource, _ group: any Group, _ images: ImageWriter, _ fence: Fence,
+        pace: ArchivePace
+    ) {
+        self.fence = fence
         (self.chain, self.source, self.group, self.images, self.pace) = (chain, source, group, images, pace)
     }
 
     private var node: NodeContext { group.node }
     private var mayWrite: Bool { group.isLeader && node.phase != .stopped && successor == nil }
     var knowsEnd: Bool { endTerm == group.term }
-    var hasWork: Bool { !knowsEnd || successor != nil || end?.last != group.appliedIndex }
+    var hasWork: Bool {
+        // Before that, the state may lack what the group remembers of the archive.
+        guard fence.hasCaughtUp || !fence.isBounded else { return false }
+        return !knowsEnd || successor != nil || end?.last != group.appliedIndex
+    }
     /// The cluster that has sealed the chain.
     var successor: String? { end?.kind == .seal ? end?.members.clusterID : nil }
 
@@ -70,12 +79,12 @@ final class LogWriter {
     }
 
     var notices: [String] {
-        let isRecent = gapAt.map { node.clock.now < $0 + Self.gapNoticeTime } ?? false
+        func isRecent(_ time: Nanoseconds?) -> Bool { time.map { node.clock.now < $0 + Self.gapNoticeTime } ?? false }
         let gap = "the archive has a new gap, whose times cannot be restored: see 'raftoral archive list'"
         let loss =
             "\(chain.store.location) lacks objects that the cluster has uploaded. All nodes must share one bucket or "
-            + "folder: check that, run 'raftoral archive verify', and restart this node"
-        return (isRecent ? [gap] : []) + (hasLostObjects ? [loss] : [])
+            + "folder: check that, and run 'raftoral archive verify'"
+        return (isRecent(gapAt) ? [gap] : []) + (isRecent(lossAt) ? [loss] : [])
     }
 
     /// Uploads what is applied now, as far as possible.
@@ -87,7 +96,10 @@ final class LogWriter {
             isProbed = true
         }
         if let disproof, disproof.term == group.term { throw disproof.error }
-        if successor == nil, node.clock.now > endAt + Self.endTrustTime { endTerm = nil }
+
+        // Once the leases have ended, a standby may have taken over, and its seal may have been deleted.
+        let trustTime = min(Self.endTrustTime, fence.boundMilliseconds.map { .milliseconds($0) } ?? .max)
+        if successor == nil, node.clock.continuousNow > endAt + trustTime { endTerm = nil }
         let target = group.appliedIndex
         while mayWrite {
             if !knowsEnd { try await findEnd() }
@@ -95,7 +107,7 @@ final class LogWriter {
             try await append(object)
         }
         if let successor {
-            if node.phase != .stopped { onSeal(successor) }
+            if node.phase != .stopped { fence.didMeetSeal(successor: successor) }
         } else if let end, mayWrite, knowsEnd, end.last > source.lastIndex {
             throw foreign(end, "it ends after this leader's log")
         }
@@ -103,26 +115,23 @@ final class LogWriter {
 
     private func findEnd() async throws(ArchiveError) {
         let (term, archived) = (group.term, node.archive.index)
-        var found = try await chain.end(reaching: archived)
-        if found == nil { found = try await deletedSeal() }
-        (end, endTerm, endAt, lackingIndex, lackingSince) = (found, term, node.clock.now, nil, nil)
-        if end?.last ?? 0 < archived { hasLostObjects = true }
-        if let end, end.last == group.appliedIndex, end.digestAfter == source.appliedDigest { didReach(end) }
-    }
-
-    /// The seal may be gone with this cluster's folder, while the first link of the successor still tells of it.
-    private func deletedSeal() async throws(ArchiveError) -> ObjectHeader? {
-        do {
-            for id in try await ArchiveChain.clusterIDs(in: chain.store) {
-                let other = chain.chain(of: id).chain(ofGroup: .firstWorkflows)
-                if let first = try await other.header(1), first.predecessor == chain.clusterID {
-                    return first.next(.seal)
-                }
-            }
+        let found: ObjectHeader?
+        do throws(ArchiveError) {
+            found = try await chain.ownEnd(reaching: max(archived, source.memory.reachedIndex))
         } catch {
-            if error.isTransient { throw error }
+            guard error.isDamage else { throw error }
+            throw .refused(
+                "\(error.cause). That is the last object, which may be a seal. If no standby was promoted, delete it")
         }
-        return nil
+        let hasVanished = found?.kind != .seal && found?.last ?? 0 < source.memory.reachedIndex
+        if hasVanished, fence.isBounded { throw vanishing }
+        if found == nil, end != nil {
+            images.abandon()
+            images.forgetNewest()
+        }
+        (end, endTerm, endAt, lackingIndex, lackingSince) = (found, term, node.clock.continuousNow, nil, nil)
+        if hasVanished || end?.last ?? 0 < archived { lossAt = node.clock.now }
+        if let end, end.last == group.appliedIndex, end.digestAfter == source.appliedDigest { didReach(end) }
     }
 
     private func append(_ object: LogObject) async throws(ArchiveError) {
@@ -142,11 +151,30 @@ final class LogWriter {
     }
 
     private func didReach(_ link: ObjectHeader) {
-        (end, endAt, lackingIndex, lackingSince) = (link, node.clock.now, nil, nil)
+        (end, endAt, lackingIndex, lackingSince) = (link, node.clock.continuousNow, nil, nil)
         guard mayWrite, link.last <= source.lastIndex else { return }
         let age = link.lastMilliseconds == 0 ? 0 : UInt64(clamping: group.logMilliseconds - link.lastMilliseconds)
         node.archive.advance(to: link.last, ageMilliseconds: age)
         node.requestTurn()
+        remember(link.last)
+    }
+
+    private func remember(_ index: LogIndex) {
+        let interval = source.memory.reachedIndex == 0 ? .seconds(5) : Self.endTrustTime
+        guard group.protocolLevel >= Version.guaranteesLevel, fence.stopIndex == nil,
+            notedAt.map({ node.clock.now >= $0 + interval }) ?? true
+        else { return }
+        notedAt = node.clock.now
+        source.note(.reached, index)
+    }
+
+    private var vanishing: ArchiveError {
+        .store(
+            ObjectStoreError(
+                .refused,
+                "\(chain.store.location) has lost this cluster's log, and perhaps the seal of a promotion. Check the mount or the bucket. "
+                    + "If the log is gone for good, and no standby is or will be promoted: raftoral archive image --archive-is-gone"
+            ))
     }
 
     // MARK: - The next object
@@ -250,7 +278,7 @@ final class LogWriter {
     /// The state here is at or after the object's last entry, so the bound covers every lease that the object can grant.
     private func describingCluster(_ header: ObjectHeader) -> ObjectHeader {
         var next = header
-        (next.members, next.boundMilliseconds) = (source.members, boundMilliseconds())
+        (next.members, next.boundMilliseconds) = (source.members, fence.boundMilliseconds)
         next.members.learn(from: header.members)
         let since = header.first == 1 ? header.lastMilliseconds : header.firstMilliseconds + 1
         next.announceBranches(of: group.id, split: source.machine.split, since: since)

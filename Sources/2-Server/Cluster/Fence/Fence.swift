@@ -19,6 +19,7 @@ import RaftoralTelemetry
 /// - A removed member's bound counts until the leader has waited for it, because that node may still have its lease.
 /// - If the archive shows a bound, a node without one serves only after an object without a bound, because a standby
 ///   would trust the old bound.
+/// - A leader does not begin an archive again that has vanished, because a seal may have vanished with it.
 /// - A *stop entry* ends the cluster: no later command has an effect, because the stop must outlast elections and
 ///   restarts.
 ///
@@ -36,7 +37,7 @@ package final class Fence: Lease {
     let attempts: AttemptGate
     var renewals: LeaseRenewals
     /// The node has once had all that was committed. Until then, its state may lack a bound or a stop.
-    var hasCaughtUp = false
+    package internal(set) var hasCaughtUp = false
     /// `StopCluster` was called here.
     var wasAskedToStop = false
     /// The cluster that the seal names, if this node has met one.
@@ -46,6 +47,7 @@ package final class Fence: Lease {
     private let membership: MembershipMachine
     /// The end of the lease by `continuousNow`; `.max` for a node that needs none.
     private var end = Nanoseconds.max
+    private var sealWatch: SealWatch?
     private var stoppedAt: Nanoseconds?
     private var archivedIndex: LogIndex = 0
     private let startedAt: Nanoseconds
@@ -84,6 +86,22 @@ package final class Fence: Lease {
 
     package var stopIndex: LogIndex? { state.stop?.index }
 
+    /// A standby may count on this node's or on another one's lease.
+    package var isBounded: Bool { renewals.boundMilliseconds != nil || state.phase != .open }
+
+    /// From now on somebody takes the looks that `wantedLook` names.
+    package func watchSeals(looksFirst: Bool) {
+        if renewals.boundMilliseconds == nil { sealWatch = SealWatch(node.clock, looksFirst: looksFirst) }
+        follow()
+    }
+
+    package var wantedLook: Nanoseconds? { sealWatch?.look?.beginning }
+
+    package func didHearStore(in look: Nanoseconds, isDone: Bool) {
+        sealWatch?.didHearStore(in: look, isDone: isDone)
+        follow()
+    }
+
     /// Stops this node at once, and the other ones by an entry. Precondition: the seal has passed the floor check.
     package func didMeetSeal(successor: String) {
         self.successor = shortened(successor)
@@ -102,10 +120,13 @@ package final class Fence: Lease {
         }
         archivedIndex = node.archive.index
         renewals.didArchive(through: archivedIndex)
+        let watchedUntil = sealWatch?.follow(node.clock, hasLeader: group.leader != .none) ?? .max
         if successor != nil || state.stop?.successor.isEmpty == false {
             end = 0
         } else {
-            end = renewals.boundMilliseconds != nil ? renewals.end : state.letsServeWithoutLease(node.id) ? .max : 0
+            end =
+                renewals.boundMilliseconds != nil
+                ? renewals.end : state.letsServeWithoutLease(node.id) ? watchedUntil : 0
         }
         let obeysStop = state.stop != nil && (wasAskedToStop || !bugs.contains(.stopsOnlyOneNode))
         if stoppedAt == nil, successor != nil || obeysStop {
@@ -117,6 +138,7 @@ package final class Fence: Lease {
 
     /// Logs the loss and the return of the lease.
     func watch() {
+        if sealWatch != nil { follow() }
         guard renewals.boundMilliseconds != nil, !isStopped, isHeld != wasHeld else { return }
         wasHeld.toggle()
         if wasHeld { return node.log(lossCount > 0 ? .notice : .info, "the node has its lease") }
@@ -127,6 +149,7 @@ package final class Fence: Lease {
     // MARK: - Checks
 
     private var isHeld: Bool { end == .max || node.clock.continuousNow < end }
+    private var isLooking: Bool { sealWatch != nil && !isHeld && state.letsServeWithoutLease(node.id) }
     var mayServe: Bool { !isStopped && isHeld }
 
     package var isStopped: Bool { stoppedAt != nil }
@@ -139,7 +162,8 @@ package final class Fence: Lease {
     }
 
     package var expectedUntil: Nanoseconds {
-        isStopped || renewals.end > 0 ? 0 : startedAt + .milliseconds(node.limits.node.proposalTimeoutMilliseconds)
+        isStopped || renewals.end > 0
+            ? 0 : (isLooking ? node.clock.now : startedAt) + .milliseconds(node.limits.node.proposalTimeoutMilliseconds)
     }
 
     package func admitsAnswer(isAcknowledgement: Bool) -> Bool {
@@ -156,6 +180,9 @@ package final class Fence: Lease {
             let name = successor ?? state.stop?.successor ?? ""
             let cause = name.isEmpty ? "for a switch to its standby" : "because its standby has become cluster \(name)"
             return "this cluster has stopped \(cause): send clients and workers to the new cluster"
+        }
+        if isLooking {
+            return "node \(node.id) checks in its archive that no standby has replaced this cluster: try again"
         }
         guard let bound = renewals.boundMilliseconds else { return problemWithoutBound }
         let start = "node \(node.id) has no lease, because"
@@ -182,7 +209,7 @@ package final class Fence: Lease {
         exposition.gauge("raftoral_lease_held", "1: this node has its lease, or needs none.", mayServe)
         exposition.counter("raftoral_lease_losses_total", "How often this node's lease has run out.", lossCount)
         exposition.gauge("raftoral_lease_held_answers", "Answers that wait for the lease.", heldAnswerCount)
-        let remaining = end == .max || isStopped ? 0 : end - min(end, node.clock.continuousNow)
+        let remaining = renewals.boundMilliseconds == nil || isStopped ? 0 : end - min(end, node.clock.continuousNow)
         exposition.gauge(
             "raftoral_lease_remaining_seconds", "Time until this node's lease ends; 0 without a lease.",
             Double(remaining) / 1e9)

@@ -14,13 +14,6 @@ struct ExpectedFailure: Sendable {
 
     static let all: [ExpectedFailure] = [
         .init(
-            name: "a replaced cluster serves again", issue: 73, rules: [.replacedClusterRests],
-            plan: """
-                nodes 1 shards 1 archive true
-                1 0 promote afterOutage oldReturns
-                """
-        ) { $0.has(["promote", "afterOutage", "oldReturns"]) },
-        .init(
             name: "a node stays cut off after its address was taken", issue: 75, rules: [.nodesServe, .workContinues],
             plan: """
                 nodes 3 shards 1 archive false

@@ -101,7 +101,7 @@ public final class Cluster {
         archiveSource = ArchiveSource(localGroup, peers: peers, durableLog: durableLog, stores: stores)
         (mailbox.archive, stores.archive) = (archiveSource, archiveSource)
         fence = Fence(node: node, group: groups[1], membership: opened.membership)
-        fenceKeeper = FenceKeeper(fence, localGroup)
+        fenceKeeper = FenceKeeper(fence, localGroup, archiveSource)
         catchUps = CatchUpSender(node: node, groups: groups, durableLog: durableLog, peers: peers, mailbox: mailbox)
         snapshotSender = SnapshotSender(node: node, groups: groups, stores: stores, catchUps: catchUps)
         snapshotReceiver = SnapshotReceiver(node: node, groups: groups, stores: stores, peers: peers, mailbox: mailbox)

@@ -27,7 +27,8 @@ final class ArchiveSetup {
         return try await loop.hop { () -> Result<LoopOwned<ArchiveSetup>, ArchiveError> in
             do throws(ObjectStoreError) {
                 let setup = ArchiveSetup(try ObjectStores.open(configuration.location, on: loop), keys)
-                if let failure = await setup.probe(on: loop), failure.kind != .unavailable {
+                setup.isProbed = configuration.isProbed
+                if !setup.isProbed, let failure = await setup.probe(on: loop), failure.kind != .unavailable {
                     guard isMember, failure.kind == .refused else { throw failure }
                     logger(.error, "cannot use the archive", ["reason": "\(failure)"])
                 }

@@ -9633,7 +9633,7 @@ const ProtobufCMessageDescriptor raftoral__raft_message__descriptor =
   (ProtobufCMessageInit) raftoral__raft_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__archive_progress__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__archive_progress__field_descriptors[9] =
 {
   {
     "location_checksum",
@@ -9719,20 +9719,46 @@ static const ProtobufCFieldDescriptor raftoral__archive_progress__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_closed",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ArchiveProgress, is_closed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unconfirmed_node_ids",
+    9,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__ArchiveProgress, n_unconfirmed_node_ids),
+    offsetof(Raftoral__ArchiveProgress, unconfirmed_node_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__archive_progress__field_indices_by_name[] = {
   2,   /* field[2] = age_milliseconds */
   1,   /* field[1] = archived_index */
   3,   /* field[3] = first_index */
   6,   /* field[6] = image_index */
+  7,   /* field[7] = is_closed */
   4,   /* field[4] = is_cut_off */
   0,   /* field[0] = location_checksum */
   5,   /* field[5] = offers_to_lead */
+  8,   /* field[8] = unconfirmed_node_ids */
 };
 static const ProtobufCIntRange raftoral__archive_progress__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__archive_progress__descriptor =
 {
@@ -9742,7 +9768,7 @@ const ProtobufCMessageDescriptor raftoral__archive_progress__descriptor =
   "Raftoral__ArchiveProgress",
   "raftoral",
   sizeof(Raftoral__ArchiveProgress),
-  7,
+  9,
   raftoral__archive_progress__field_descriptors,
   raftoral__archive_progress__field_indices_by_name,
   1,  raftoral__archive_progress__number_ranges,
@@ -15800,7 +15826,7 @@ const ProtobufCMessageDescriptor raftoral__stop_cluster_request__descriptor =
   (ProtobufCMessageInit) raftoral__stop_cluster_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__stop_cluster_response__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__stop_cluster_response__field_descriptors[4] =
 {
   {
     "index",
@@ -15826,15 +15852,41 @@ static const ProtobufCFieldDescriptor raftoral__stop_cluster_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "knows_leases",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StopClusterResponse, knows_leases),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unconfirmed_node_ids",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__StopClusterResponse, n_unconfirmed_node_ids),
+    offsetof(Raftoral__StopClusterResponse, unconfirmed_node_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__stop_cluster_response__field_indices_by_name[] = {
   1,   /* field[1] = cluster_id */
   0,   /* field[0] = index */
+  2,   /* field[2] = knows_leases */
+  3,   /* field[3] = unconfirmed_node_ids */
 };
 static const ProtobufCIntRange raftoral__stop_cluster_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__stop_cluster_response__descriptor =
 {
@@ -15844,7 +15896,7 @@ const ProtobufCMessageDescriptor raftoral__stop_cluster_response__descriptor =
   "Raftoral__StopClusterResponse",
   "raftoral",
   sizeof(Raftoral__StopClusterResponse),
-  2,
+  4,
   raftoral__stop_cluster_response__field_descriptors,
   raftoral__stop_cluster_response__field_indices_by_name,
   1,  raftoral__stop_cluster_response__number_ranges,

@@ -2007,8 +2007,12 @@ public struct ArchiveProgress: WireMessage {
     public var offersToLead: Bool
     /// Of the newest image.
     public var imageIndex: LogIndex
+    /// The sender has applied a stop entry, and does nothing for clients any more.
+    public var isClosed: Bool
+    /// From a leader: as in StopClusterResponse.
+    public var unconfirmedNodeIDs: [NodeID]
 
-    public init(locationChecksum: UInt32 = 0, archivedIndex: LogIndex = 0, ageMilliseconds: UInt64 = 0, firstIndex: LogIndex = 0, isCutOff: Bool = false, offersToLead: Bool = false, imageIndex: LogIndex = 0) {
+    public init(locationChecksum: UInt32 = 0, archivedIndex: LogIndex = 0, ageMilliseconds: UInt64 = 0, firstIndex: LogIndex = 0, isCutOff: Bool = false, offersToLead: Bool = false, imageIndex: LogIndex = 0, isClosed: Bool = false, unconfirmedNodeIDs: [NodeID] = []) {
         self.locationChecksum = locationChecksum
         self.archivedIndex = archivedIndex
         self.ageMilliseconds = ageMilliseconds
@@ -2016,6 +2020,8 @@ public struct ArchiveProgress: WireMessage {
         self.isCutOff = isCutOff
         self.offersToLead = offersToLead
         self.imageIndex = imageIndex
+        self.isClosed = isClosed
+        self.unconfirmedNodeIDs = unconfirmedNodeIDs
     }
 }
 
@@ -2040,11 +2046,15 @@ extension ArchiveProgress: ProtobufMessage {
             firstIndex: try FieldReader.identifier(raw.pointee.first_index, "raftoral.ArchiveProgress.first_index"),
             isCutOff: raw.pointee.is_cut_off != 0,
             offersToLead: raw.pointee.offers_to_lead != 0,
-            imageIndex: try FieldReader.identifier(raw.pointee.image_index, "raftoral.ArchiveProgress.image_index"))
+            imageIndex: try FieldReader.identifier(raw.pointee.image_index, "raftoral.ArchiveProgress.image_index"),
+            isClosed: raw.pointee.is_closed != 0,
+            unconfirmedNodeIDs: try FieldReader.list(raw.pointee.n_unconfirmed_node_ids, raw.pointee.unconfirmed_node_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.ArchiveProgress.unconfirmed_node_ids") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.unconfirmedNodeIDs.isEmpty { let mark = writer.count; for element in self.unconfirmedNodeIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(9, since: mark) }
+        if self.isClosed { writer.varint(8, self.isClosed ? 1 : 0) }
         if self.imageIndex.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.imageIndex.rawValue)) }
         if self.offersToLead { writer.varint(6, self.offersToLead ? 1 : 0) }
         if self.isCutOff { writer.varint(5, self.isCutOff ? 1 : 0) }
@@ -5302,10 +5312,16 @@ public struct StopClusterResponse: WireMessage {
     /// Of the stop entry in the group; no later entry changes one of its workflows.
     public var index: LogIndex
     public var clusterID: String
+    /// False below protocol level 9.
+    public var knowsLeases: Bool
+    /// The nodes that may have a lease, and have not confirmed the stop. Before the stop: those of them that do not answer.
+    public var unconfirmedNodeIDs: [NodeID]
 
-    public init(index: LogIndex = 0, clusterID: String = "") {
+    public init(index: LogIndex = 0, clusterID: String = "", knowsLeases: Bool = false, unconfirmedNodeIDs: [NodeID] = []) {
         self.index = index
         self.clusterID = clusterID
+        self.knowsLeases = knowsLeases
+        self.unconfirmedNodeIDs = unconfirmedNodeIDs
     }
 }
 
@@ -5325,11 +5341,15 @@ extension StopClusterResponse: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             index: try FieldReader.identifier(raw.pointee.index, "raftoral.StopClusterResponse.index"),
-            clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.StopClusterResponse.cluster_id"))
+            clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.StopClusterResponse.cluster_id"),
+            knowsLeases: raw.pointee.knows_leases != 0,
+            unconfirmedNodeIDs: try FieldReader.list(raw.pointee.n_unconfirmed_node_ids, raw.pointee.unconfirmed_node_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.StopClusterResponse.unconfirmed_node_ids") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.unconfirmedNodeIDs.isEmpty { let mark = writer.count; for element in self.unconfirmedNodeIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(4, since: mark) }
+        if self.knowsLeases { writer.varint(3, self.knowsLeases ? 1 : 0) }
         if !self.clusterID.isEmpty { writer.text(2, self.clusterID) }
         if self.index.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.index.rawValue)) }
     }

@@ -7,7 +7,7 @@ import RaftoralMessages
 ///
 /// With several groups it seals each chain, and then stores a `Cut` that names the standbys.
 package struct Promotion {
-    /// Why the old cluster will not serve beside the new one. The standbys wait for an archived bound in every case.
+    /// Why the old cluster will not serve beside the new one. The standbys wait for an archived bound, unless `areLeasesOver`.
     package enum Proof: Equatable, Sendable {
         case archivedBound
         /// The operator says so.
@@ -23,6 +23,8 @@ package struct Promotion {
 
     /// Nil: the common time, unless that loses much. After stop entries it is always the end of each chain.
     package var choice: Cut.Choice?
+    /// Each node that may have a lease has confirmed the stop of its group.
+    package var areLeasesOver = false
     private let chain: ArchiveChain
     private let standbys: [StandbyReport]
     private let randomSeed: UInt64
@@ -67,6 +69,7 @@ package struct Promotion {
         } while chains.liveParts.contains { $0.end?.kind != .seal }
         var cut = try await draftCut(of: chains, proof)
         cut.header.members.clusterID = first.members.clusterID
+        if areLeasesOver { cut.header.boundMilliseconds = nil }
         return try await chain.propose(cut).header
     }
 
@@ -122,6 +125,7 @@ package struct Promotion {
         alone.members = last.members.continuing(with: [.firstWorkflows])
         let named = last.branches.isEmpty ? standbys : standbys.filter { $0.record.group == .firstWorkflows }
         let successor = try Self.successor(after: alone, of: named, &random)
+        if areLeasesOver, last.branches.isEmpty { seal.boundMilliseconds = nil }
         if last.branches.isEmpty { seal.members = successor } else { seal.members.clusterID = successor.clusterID }
         return seal
     }

@@ -102,7 +102,7 @@ package final class Archiver: GroupService {
         }
         node.archive.failure = logJob.failure
         handover.lead(uploads: logJob)
-        if node.phase == .draining || log.isAwaitedBySplit { logJob.hurry() }
+        if node.phase == .draining || log.isAwaitedBySplit || log.isAwaitedBySwitch { logJob.hurry() }
         if log.hasWork { logJob.runIfDue { [log] () throws(ArchiveError) in try await log.extendChain() } }
         if log.successor != nil { return images.abandon() }
         guard log.knowsEnd, node.phase == .running else { return }

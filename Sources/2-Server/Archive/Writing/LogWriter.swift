@@ -78,6 +78,12 @@ final class LogWriter {
         return node.clock.now < group.leadingSince + Self.firstLeaseTime
     }
 
+    /// Clients wait while a stop entry is not archived, and then until the successor's nodes have their first leases.
+    var isAwaitedBySwitch: Bool {
+        fence.stopIndex ?? 0 > node.archive.index
+            || fence.isBounded && node.clock.now < group.leadingSince + Self.firstLeaseTime
+    }
+
     var notices: [String] {
         func isRecent(_ time: Nanoseconds?) -> Bool { time.map { node.clock.now < $0 + Self.gapNoticeTime } ?? false }
         let gap = "the archive has a new gap, whose times cannot be restored: see 'raftoral archive list'"

@@ -15,6 +15,8 @@ public struct ArchiveConfiguration: Sendable {
     public var keepMilliseconds: UInt64?
     /// A node stops serving while the archive is older than this: from 4 s to a day. Nil: it always continues.
     public var lagMillisecondsMax: UInt64?
+    /// The standby that has become this node has tried the store.
+    package var isProbed = false
     package var pace = ArchivePace()
 
     public init(location: String, keyFile: String? = nil) {

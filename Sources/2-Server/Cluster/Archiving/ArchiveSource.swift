@@ -27,6 +27,7 @@ package final class ArchiveSource {
     private let stores: GroupStores
     private let locationChecksum: UInt32
     private var peerProgress = FlatMap<NodeID, ArchiveProgress>()
+    private var heardAt = FlatMap<NodeID, Nanoseconds>()
     /// Where the last read from the disk has ended.
     private var reading: (next: LogIndex, cursor: LogCursor)?
     /// The newest entry that the disk has failed to return.
@@ -96,12 +97,14 @@ package final class ArchiveSource {
         return ArchiveProgress(
             locationChecksum: locationChecksum, archivedIndex: node.archive.index,
             ageMilliseconds: node.archive.ageMilliseconds, firstIndex: firstIndex, isCutOff: isCutOff,
-            offersToLead: offersToLead, imageIndex: node.archive.imageIndex)
+            offersToLead: offersToLead, imageIndex: node.archive.imageIndex, isClosed: isClosed,
+            unconfirmedNodeIDs: group.isLeader ? unconfirmedNodes : [node.id])
     }
 
     func record(_ progress: ArchiveProgress, of peer: NodeID) {
         guard progress.locationChecksum == locationChecksum, peers.isMember(peer) else { return }
         peerProgress[peer] = progress
+        heardAt[peer] = node.clock.now
         if peer == group.leader { node.archive.imageIndex = progress.imageIndex }
         node.archive.advance(to: progress.archivedIndex, ageMilliseconds: progress.ageMilliseconds)
     }
@@ -127,6 +130,26 @@ package final class ArchiveSource {
     package func transferLeadership(to successor: NodeID) {
         group.core.transferLeadership(to: successor)
         node.requestTurn()
+    }
+
+    // MARK: - A planned switch
+
+    private var isClosed: Bool { local.fence?.isClosed == true && local.fence?.stopIndex != nil }
+
+    /// As in `StopClusterResponse`. Only the leader hears all nodes, and tells the others.
+    var unconfirmedNodes: [NodeID] {
+        guard let fence = local.fence else { return [] }
+        let (holders, isStopped) = (fence.state.records.filter(fence.mayHaveLease).map(\.node), fence.stopIndex != nil)
+        guard group.isLeader else {
+            guard let progress = peerProgress[group.leader], progress.isClosed == isStopped else { return holders }
+            return progress.unconfirmedNodeIDs
+        }
+        return holders.filter { holder in
+            if holder == node.id { return isStopped && !isClosed }
+            return isStopped
+                ? peerProgress[holder]?.isClosed != true
+                : heardAt[holder].map { node.clock.now > $0 + .seconds(1) } ?? true
+        }
     }
 
     // MARK: - Reading

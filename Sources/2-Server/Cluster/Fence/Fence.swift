@@ -47,6 +47,7 @@ package final class Fence: Lease {
     private let membership: MembershipMachine
     /// The end of the lease by `continuousNow`; `.max` for a node that needs none.
     private var end = Nanoseconds.max
+    private var holders = LeaseHolders()
     private var sealWatch: SealWatch?
     private var stoppedAt: Nanoseconds?
     private var archivedIndex: LogIndex = 0
@@ -139,6 +140,7 @@ package final class Fence: Lease {
     /// Logs the loss and the return of the lease.
     func watch() {
         if sealWatch != nil { follow() }
+        if hadArchive { holders.follow(state.records, now: node.clock.continuousNow) }
         guard renewals.boundMilliseconds != nil, !isStopped, isHeld != wasHeld else { return }
         wasHeld.toggle()
         if wasHeld { return node.log(lossCount > 0 ? .notice : .info, "the node has its lease") }
@@ -150,6 +152,9 @@ package final class Fence: Lease {
 
     private var isHeld: Bool { end == .max || node.clock.continuousNow < end }
     private var isLooking: Bool { sealWatch != nil && !isHeld && state.letsServeWithoutLease(node.id) }
+    func mayHaveLease(by record: FenceState.Record) -> Bool {
+        holders.mayHaveLease(by: record, now: node.clock.continuousNow)
+    }
     var mayServe: Bool { !isStopped && isHeld }
 
     package var isStopped: Bool { stoppedAt != nil }

@@ -10,16 +10,18 @@ final class FenceKeeper {
 
     private let fence: Fence
     private let group: LocalGroup
+    private let source: ArchiveSource?
     private let node: NodeContext
     /// When the last renewal was proposed, by `continuousNow`; nil if it has failed.
     private var renewedAt: Nanoseconds?
     private var retryAt: Nanoseconds = 0
     /// An entry other than a periodic renewal is under way.
     private var isProposing = false
-    /// The last renewal of a former member, and when this node first saw it.
-    private var former: (record: FenceState.Record, since: Nanoseconds)?
 
-    init(_ fence: Fence, _ group: LocalGroup) { (self.fence, self.group, node) = (fence, group, group.node) }
+    init(_ fence: Fence, _ group: LocalGroup, _ source: ArchiveSource?) {
+        self.source = source
+        (self.fence, self.group, node) = (fence, group, group.node)
+    }
 
     func tick() {
         let state = fence.state
@@ -62,15 +64,10 @@ final class FenceKeeper {
         if node.archive.index >= index || isAbandoned { proposeAlone(.unbind(lift: index)) }
     }
 
-    /// The member proposed its renewal before this node saw it, so its lease ends within the bound. A tenth allows for drift.
     private func releaseFormerMember(_ state: FenceState) {
-        let (members, now) = (group.raft.members, node.clock.continuousNow)
-        let records = state.records.filter { !members.contains($0.node) }
-        guard let record = records.min(by: { $0.boundMilliseconds ?? 0 < $1.boundMilliseconds ?? 0 }) else { return }
-        if former?.record != record { former = (record, now) }
-        guard let since = former?.since, now >= since + .milliseconds(record.boundMilliseconds ?? 0) / 10 * 11 else {
-            return
-        }
+        let members = group.raft.members
+        guard let record = state.records.first(where: { !members.contains($0.node) && !fence.mayHaveLease(by: $0) })
+        else { return }
         proposeAlone(.release(record.node, renewal: record.index))
     }
 
@@ -100,6 +97,13 @@ final class FenceKeeper {
         }
     }
 
+    private func response(_ index: LogIndex) -> StopClusterResponse {
+        StopClusterResponse(
+            index: index, clusterID: node.clusterID,
+            knowsLeases: source != nil && group.protocolLevel >= Version.guaranteesLevel,
+            unconfirmedNodeIDs: source?.unconfirmedNodes ?? [])
+    }
+
     private func stop(_ call: any ServiceCall, _ request: StopClusterRequest) {
         guard request.clusterID == node.clusterID else {
             return call.fail(
@@ -108,7 +112,7 @@ final class FenceKeeper {
                     + "nothing was stopped; give the address of a node of the archived cluster")
         }
         if let index = fence.stopIndex {
-            return call.respond(StopClusterResponse(index: index, clusterID: node.clusterID))
+            return call.respond(response(index))
         }
         guard node.configuration.archive != nil else {
             return call.fail(
@@ -122,7 +126,7 @@ final class FenceKeeper {
                 "group \(group.id) is being split: wait for that, or run 'raftoral group abort \(plan.groupID)'")
         }
         if request.onlyChecks {
-            return call.respond(StopClusterResponse(index: group.appliedIndex, clusterID: node.clusterID))
+            return call.respond(response(group.appliedIndex))
         }
         // The limits of proposals do not hold for the fence's entries, so callers share one.
         guard !isProposing else {

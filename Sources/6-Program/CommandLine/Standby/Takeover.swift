@@ -12,6 +12,9 @@ final class Takeover {
     /// `raftoral standby promote` asks the standbys at least this often.
     private static let promotionPollInterval = Nanoseconds.milliseconds(50)
 
+    /// How long a planned switch waits for the old nodes to confirm their stop. Then the standbys wait for the leases instead.
+    private static let confirmationTimeout = Nanoseconds.seconds(10)
+
     /// What a failure at this point leaves behind.
     private(set) var standing = "This command has stopped and sealed nothing."
     private let command: StandbyCommand.Promote
@@ -133,15 +136,19 @@ final class Takeover {
 
     /// Returns how long the standbys would wait for the old leases.
     private func prepare(_ chain: ArchiveChain) async throws -> UInt64 {
-        let (milliseconds, indexes) = try await promotion(of: chain).check(old == nil ? proofWithoutStop : nil)
-        try await awaitStandbys(reaching: indexes)
+        let checked = try await promotion(of: chain).check(old == nil ? proofWithoutStop : nil)
+        var milliseconds = checked.fenceMilliseconds
+        try await awaitStandbys(reaching: checked.indexes)
         if let old {
             let status: ClusterStatusResponse
             do { status = try await old.status() } catch { throw failure(error, at: old.target, "the old cluster") }
             try require(status, of: chain)
+            if milliseconds > 0, try await awaitSilentLeases(old, chain, milliseconds: milliseconds) {
+                milliseconds = 0
+            }
             // A cluster whose uploads fail would be stopped, and could have no successor.
             for part in try await parts(of: chain) {
-                try await awaitArchive(part.chain, reaching: try await stop(old, part.chain, onlyChecks: true))
+                try await awaitArchive(part.chain, reaching: try await stop(old, part.chain, onlyChecks: true).index)
             }
             try await awaitStandbys(reaching: try await promotion(of: chain).check(nil).indexes)
         }
@@ -149,6 +156,59 @@ final class Takeover {
             Console.show("No standby runs on the directory, so its state is not checked. A promotion first catches up.")
         }
         return milliseconds
+    }
+
+    /// A node that does not answer could not confirm the stop. Its lease runs out here, while the others still serve.
+    /// Returns false if the cluster cannot tell.
+    private func awaitSilentLeases(_ old: NodeClient, _ chain: ArchiveChain, milliseconds: UInt64) async throws -> Bool
+    {
+        var knowsLeases = true
+        let chains = try await parts(of: chain).map(\.chain)
+        try await wait(extra: .milliseconds(milliseconds)) {
+            let silent = try await unconfirmedNodes(old, chains)
+            knowsLeases = silent != nil
+            guard let first = silent?.first else { return nil }
+            let text =
+                "node \(first) does not answer, so the stop waits up to \(milliseconds / 1_000) s for its lease. The cluster keeps serving"
+            if command.check { Console.error("! \(text).") }
+            return command.check ? nil : text
+        }
+        if !knowsLeases {
+            Console.error("! The old nodes cannot confirm their stop before they are upgraded. \(Self.lossByWaiting)")
+        }
+        return knowsLeases
+    }
+
+    private static let lossByWaiting = "Workers may give up reporting results while the standbys wait for the leases."
+
+    private func unconfirmedNodes(_ old: NodeClient, _ chains: [ArchiveChain]) async throws -> [NodeID]? {
+        var nodes: [NodeID] = []
+        for chain in chains {
+            let answer = try await stop(old, chain, onlyChecks: true)
+            guard answer.knowsLeases else { return nil }
+            nodes += answer.unconfirmedNodeIDs
+        }
+        return nodes
+    }
+
+    private func awaitConfirmations(_ old: NodeClient, _ chains: [ArchiveChain]) async -> Bool {
+        let clock = environment.clock
+        let deadline = clock.now + Self.confirmationTimeout
+        var open = chains[...]
+        while let chain = open.first, clock.now < deadline {
+            // Unlike a check, this is answered only by a node that has the stop entry.
+            let answer = try? await stop(old, chain)
+            if answer?.knowsLeases == false { return false }
+            if answer?.unconfirmedNodeIDs == [] {
+                open.removeFirst()
+            } else {
+                await completed { done in _ = clock.schedule(after: Self.promotionPollInterval) { done(()) } }
+            }
+        }
+        if let chain = open.first {
+            Console.error("! A node of group \(chain.group) has not confirmed the stop. \(Self.lossByWaiting)")
+        }
+        return open.isEmpty
     }
 
     private func require(_ status: ClusterStatusResponse, of chain: ArchiveChain) throws(ClientFailure) {
@@ -189,13 +249,15 @@ final class Takeover {
     // MARK: - The seal
 
     private func seal(_ chain: ArchiveChain, by promotion: Promotion) async throws -> ObjectHeader {
-        var proof = proofWithoutStop
+        var (proof, promotion) = (proofWithoutStop, promotion)
         if let old {
             // Credentials that may only read must show before the cluster stops.
             do { try await StoreProbe.run(store, id: .random(in: .min ... .max)) } catch {
                 throw ArchiveError.store(error)
             }
-            proof = .stopEntries(try await stopGroups(old, chain))
+            let indexes = try await stopGroups(old, chain)
+            proof = .stopEntries(indexes)
+            promotion.areLeasesOver = await awaitConfirmations(old, indexes.keys.ordered().map(chain.chain(ofGroup:)))
         }
         standing = "The archive may be sealed. Repeat the command to continue."
         return try await promotion.seal(proof)
@@ -209,7 +271,7 @@ final class Takeover {
             let running = all.filter { indexes[$0.group] == nil }
             if running.isEmpty { return indexes }
             for part in running {
-                let index = try await stop(old, part.chain)
+                let index = try await stop(old, part.chain).index
                 indexes[part.group] = index
                 let subject = all.count == 1 ? "Cluster \(chain.clusterID)" : "Group \(part.group)"
                 Console.show("\(subject) has stopped at entry \(index).")
@@ -219,7 +281,7 @@ final class Takeover {
     }
 
     private func stop(_ old: NodeClient, _ chain: ArchiveChain, onlyChecks: Bool = false) async throws(ClientFailure)
-        -> LogIndex
+        -> StopClusterResponse
     {
         let advice = "Keep its nodes running, and repeat the command to continue."
         let request = StopClusterRequest(clusterID: chain.clusterID, groupID: chain.group, onlyChecks: onlyChecks)
@@ -228,7 +290,7 @@ final class Takeover {
                 StopClusterRequest.methodPath, request, StopClusterResponse.self,
                 timeout: .seconds(command.timeout))
             if !onlyChecks { standing = "The old cluster is stopped. \(advice)" }
-            return answer.index
+            return answer
         } catch {
             let isRefused = [.failedPrecondition, .permissionDenied, .unauthenticated].contains(error.code)
             if !isRefused, !onlyChecks { standing = "The old cluster may be stopped. \(advice)" }

@@ -1175,10 +1175,19 @@ struct  Raftoral__ArchiveProgress
    * of the newest image
    */
   uint64_t image_index;
+  /*
+   * the sender has applied a stop entry, and does nothing for clients any more
+   */
+  protobuf_c_boolean is_closed;
+  /*
+   * from a leader: as in StopClusterResponse
+   */
+  size_t n_unconfirmed_node_ids;
+  uint64_t *unconfirmed_node_ids;
 };
 #define RAFTORAL__ARCHIVE_PROGRESS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__archive_progress__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL }
 
 
 /*
@@ -2860,10 +2869,19 @@ struct  Raftoral__StopClusterResponse
    */
   uint64_t index;
   char *cluster_id;
+  /*
+   * false below protocol level 9
+   */
+  protobuf_c_boolean knows_leases;
+  /*
+   * The nodes that may have a lease, and have not confirmed the stop. Before the stop: those of them that do not answer.
+   */
+  size_t n_unconfirmed_node_ids;
+  uint64_t *unconfirmed_node_ids;
 };
 #define RAFTORAL__STOP_CLUSTER_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__stop_cluster_response__descriptor) \
-    , 0, (char *)protobuf_c_empty_string }
+    , 0, (char *)protobuf_c_empty_string, 0, 0,NULL }
 
 
 /*

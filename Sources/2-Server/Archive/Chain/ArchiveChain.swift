@@ -41,6 +41,9 @@ package final class ArchiveChain {
     package let bugs: ArchiveBugs
     /// For the simulator: hears each link that `append` or `end` has confirmed.
     package var didAccept: (ObjectHeader) -> Void = { _ in }
+    /// A request for a pause has appeared between two looks at the floor. One that a failed promotion has left does not count again.
+    var isAskedToPause = false
+    private var pauses: Set<String>?
     private(set) var knownFloor: LogIndex = 1
 
     package init(
@@ -98,7 +101,11 @@ package final class ArchiveChain {
 
     /// Log objects below the floor are void. Read it *after* the objects that it is to confirm.
     package func floor() async throws(ArchiveError) -> LogIndex {
-        for name in try await allNames(in: names.floorFolder, after: names.floor(knownFloor)) {
+        let listed = try await allNames(in: names.floorFolder, after: names.floor(knownFloor))
+        let found = listed.filter { $0.hasPrefix(names.floorFolder + "pause-") }
+        if let pauses, !pauses.isSuperset(of: found) { isAskedToPause = true }
+        pauses = Set(found)
+        for name in listed {
             knownFloor = max(knownFloor, ObjectNames.index(in: name, under: names.floorFolder) ?? 1)
         }
         return knownFloor

@@ -18,6 +18,7 @@ package struct Promotion {
 
     /// The attempts at a seal that a running leader may win, before `raftoral standby promote` gives up.
     private static let sealAttemptCountMax = 200
+    private static let attemptCountPerPause = 20
     /// Without `--cut`, a promotion refuses a common time of all groups that is further behind the newest archive.
     package static let cutLagMillisecondsMax: Int64 = 30_000
 
@@ -25,6 +26,8 @@ package struct Promotion {
     package var choice: Cut.Choice?
     /// Each node that may have a lease has confirmed the stop of its group.
     package var areLeasesOver = false
+    /// The leader of this group keeps taking the name of the seal.
+    package var onRace: (GroupID) -> Void = { _ in }
     private let chain: ArchiveChain
     private let standbys: [StandbyReport]
     private let randomSeed: UInt64
@@ -98,7 +101,15 @@ package struct Promotion {
         _ chain: ArchiveChain, after end: ObjectHeader, by draft: (ObjectHeader) throws(ArchiveError) -> ObjectHeader
     ) async throws(ArchiveError) -> ObjectHeader {
         var last = end
-        for _ in 0..<Self.sealAttemptCountMax where last.kind != .seal {
+        for attempt in 0..<Self.sealAttemptCountMax where last.kind != .seal {
+            if attempt % Self.attemptCountPerPause == 2 {
+                reached("a promotion asks a busy leader to pause")
+                onRace(chain.group)
+                let name = chain.names.pause(randomSeed ^ last.last.rawValue)
+                _ = try await inStore { () throws(ObjectStoreError) in try await chain.store.create(name, []) }
+                last = try await chain.authenticEnd(near: last.first)
+                if last.kind == .seal { break }
+            }
             let seal = try draft(last)
             let isCreated = try await chain.create(chain.names.log(seal.first), seal) { [] }
             let found = isCreated ? seal : try await chain.read(seal.first)?.header

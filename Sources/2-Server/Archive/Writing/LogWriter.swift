@@ -17,6 +17,9 @@ final class LogWriter {
     /// A leader whose state names a group that its copy of group 0 lacks holds its uploads back for so long.
     private static let unknownGroupPatience = Nanoseconds.seconds(60)
 
+    /// A leader leaves the next name of the archive to a promotion that asks for it for so long.
+    private static let sealPauseTime = Nanoseconds.seconds(30)
+
     var isProbed = true
 
     var onImageWanted: () -> Void = {}
@@ -42,6 +45,7 @@ final class LogWriter {
     private var lackingSince: Nanoseconds?
     private var gapAt: Nanoseconds?
     private var lossAt: Nanoseconds?
+    private var pauseEnd: Nanoseconds = 0
     private var notedAt: Nanoseconds?
     private var awaitedParent: GroupID?
     private var unknownGroupSince: Nanoseconds?
@@ -109,6 +113,7 @@ final class LogWriter {
         let target = group.appliedIndex
         while mayWrite {
             if !knowsEnd { try await findEnd() }
+            if try await leavesNameToSeal() { break }
             guard mayWrite, end?.last ?? 0 < target, let object = try await nextObject() else { break }
             try await append(object)
         }
@@ -117,6 +122,17 @@ final class LogWriter {
         } else if let end, mayWrite, knowsEnd, end.last > source.lastIndex {
             throw foreign(end, "it ends after this leader's log")
         }
+    }
+
+    /// A distant promotion would lose each race for the next name.
+    private func leavesNameToSeal() async throws(ArchiveError) -> Bool {
+        if exchange(&chain.isAskedToPause, with: false) {
+            pauseEnd = node.clock.now + Self.sealPauseTime
+            node.log(.warning, "a promotion is under way, so the uploads to the archive pause")
+        }
+        guard node.clock.now < pauseEnd, let end else { return false }
+        if try await chain.header(end.last + 1) != nil { try await findEnd() }
+        return true
     }
 
     private func findEnd() async throws(ArchiveError) {

@@ -131,6 +131,7 @@ final class Takeover {
     private func promotion(of chain: ArchiveChain) throws -> Promotion {
         var promotion = Promotion(chain: chain, standbys: try candidates.map(report), environment: environment)
         promotion.choice = command.cut
+        promotion.onRace = { Console.error("The leader of group \($0) is still uploading, and is asked to pause.") }
         return promotion
     }
 

@@ -17,6 +17,8 @@ package final class StandbyServer {
     private let configuration: NodeConfiguration
     private let loop: EventLoop
     private let security: Security
+    private let files: SecurityFiles
+    private var hasOpenedColdStorage = false
 
     package init(
         _ configuration: NodeConfiguration, clusterID: String?, group: GroupID?, security files: SecurityFiles,
@@ -24,7 +26,7 @@ package final class StandbyServer {
         logger: RaftoralLogger
     ) throws {
         guard let archive = configuration.archive else { invariantBroken("a standby has an archive") }
-        (self.configuration, self.loop) = (configuration, loop)
+        (self.configuration, self.loop, self.files) = (configuration, loop, files)
         try configuration.limits.validate()
         try configuration.prepareOutsideCalls()
         let environment = loop.environment(disk: FileDisk(), randomSeed: .random(in: .min ... .max))
@@ -72,9 +74,28 @@ package final class StandbyServer {
         }
         defer { admin?.close() }
         admin?.standby = standby
+        if willServe { standby.findNodeProblem = { [weak self] in self?.nodeProblem } }
         if let admin { security.report(to: admin.standbyProblems) }
         onListening(admin?.address)
         return try await standby.run()
+    }
+
+    /// Takes the steps of a node's start that a standby does not need, and reads the files again, as the node will.
+    private var nodeProblem: String? {
+        do {
+            if let failure = SecurityReading(files, from: FileDisk()).fileFailures.first { return "\(failure)" }
+            _ = try ArchiveKeys(file: configuration.archive?.keyFile, acceptsPlain: true, disk: FileDisk())
+            try configuration.prepareOutsideCalls()
+            if configuration.auditLog != "-" { try configuration.openAuditLog()?.close() }
+            // A store lives as long as the loop.
+            if !hasOpenedColdStorage { _ = try configuration.openColdStorage(on: loop) }
+            hasOpenedColdStorage = true
+            guard let address = configuration.clientAddress else { return nil }
+            do { try security.environment.network.listen(on: address) { $0.close() }.close() } catch {
+                return "cannot bind --client-address \(address): \(error)"
+            }
+            return nil
+        } catch { return "\(error)" }
     }
 
     private func makeServer(willServe: Bool) -> GRPCServer {
@@ -83,7 +104,8 @@ package final class StandbyServer {
         // Workers may know this address already. They try again after this status, but would end after `UNIMPLEMENTED`.
         let refusal = GRPCStatus(.unavailable, "this is a standby, which serves only after 'raftoral standby promote'")
         for method in Method.all { server.unary(method.path) { call, _ in call.fail(refusal) } }
-        server.unary(DescribeStandbyRequest.methodPath) { [standby] call, _ in
+        server.unary(DescribeStandbyRequest.methodPath) { [standby] call, bytes in
+            standby.prove((try? DescribeStandbyRequest(decoding: bytes))?.proofID ?? 0)
             var report = standby.report
             report.willServe = willServe
             call.respond(report.message.encoded())

@@ -97,9 +97,29 @@ void   raftoral__describe_standby_response__free_unpacked
   assert(message->base.descriptor == &raftoral__describe_standby_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-#define raftoral__describe_standby_request__field_descriptors NULL
-#define raftoral__describe_standby_request__field_indices_by_name NULL
-#define raftoral__describe_standby_request__number_ranges NULL
+static const ProtobufCFieldDescriptor raftoral__describe_standby_request__field_descriptors[1] =
+{
+  {
+    "proof_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeStandbyRequest, proof_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__describe_standby_request__field_indices_by_name[] = {
+  0,   /* field[0] = proof_id */
+};
+static const ProtobufCIntRange raftoral__describe_standby_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
 const ProtobufCMessageDescriptor raftoral__describe_standby_request__descriptor =
 {
   PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
@@ -108,14 +128,14 @@ const ProtobufCMessageDescriptor raftoral__describe_standby_request__descriptor 
   "Raftoral__DescribeStandbyRequest",
   "raftoral",
   sizeof(Raftoral__DescribeStandbyRequest),
-  0,
+  1,
   raftoral__describe_standby_request__field_descriptors,
   raftoral__describe_standby_request__field_indices_by_name,
-  0,  raftoral__describe_standby_request__number_ranges,
+  1,  raftoral__describe_standby_request__number_ranges,
   (ProtobufCMessageInit) raftoral__describe_standby_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field_descriptors[12] =
+static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field_descriptors[16] =
 {
   {
     "token",
@@ -261,6 +281,54 @@ static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "proves",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeStandbyResponse, proves),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "proven_id",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeStandbyResponse, proven_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "proven_byte_count",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeStandbyResponse, proven_byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "node_problem",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeStandbyResponse, node_problem),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__describe_standby_response__field_indices_by_name[] = {
   1,   /* field[1] = address */
@@ -270,8 +338,12 @@ static const unsigned raftoral__describe_standby_response__field_indices_by_name
   9,   /* field[9] = highest_proposer_node_id */
   6,   /* field[6] = image_byte_count */
   10,   /* field[10] = key_ids */
+  15,   /* field[15] = node_problem */
   4,   /* field[4] = phase */
   7,   /* field[7] = problem */
+  14,   /* field[14] = proven_byte_count */
+  13,   /* field[13] = proven_id */
+  12,   /* field[12] = proves */
   3,   /* field[3] = seal */
   0,   /* field[0] = token */
   8,   /* field[8] = will_serve */
@@ -279,7 +351,7 @@ static const unsigned raftoral__describe_standby_response__field_indices_by_name
 static const ProtobufCIntRange raftoral__describe_standby_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 12 }
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_standby_response__descriptor =
 {
@@ -289,7 +361,7 @@ const ProtobufCMessageDescriptor raftoral__describe_standby_response__descriptor
   "Raftoral__DescribeStandbyResponse",
   "raftoral",
   sizeof(Raftoral__DescribeStandbyResponse),
-  12,
+  16,
   raftoral__describe_standby_response__field_descriptors,
   raftoral__describe_standby_response__field_indices_by_name,
   1,  raftoral__describe_standby_response__number_ranges,

@@ -39,7 +39,11 @@ public enum StandbyPhase: ProtobufEnum {
 }
 
 public struct DescribeStandbyRequest: WireMessage {
-    public init() {
+    /// Unless 0: the standby is to read its whole store, once for each id.
+    public var proofID: UInt64
+
+    public init(proofID: UInt64 = 0) {
+        self.proofID = proofID
     }
 }
 
@@ -57,11 +61,13 @@ extension DescribeStandbyRequest: ProtobufMessage {
     public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init()
+        self.init(
+            proofID: raw.pointee.proof_id)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.proofID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.proofID)) }
     }
 }
 
@@ -88,8 +94,15 @@ public struct DescribeStandbyResponse: WireMessage {
     public var keyIDs: [[UInt8]]
     /// The workflow group that it follows.
     public var groupID: GroupID
+    /// False for release 0.4.0.
+    public var proves: Bool
+    public var provenID: UInt64
+    /// Of the proof that is under way.
+    public var provenByteCount: UInt64
+    /// Why its node would not serve.
+    public var nodeProblem: String
 
-    public init(token: String = "", address: String = "", clusterID: String = "", seal: [UInt8] = [], phase: StandbyPhase = .catchingUp, appliedIndex: LogIndex = 0, imageByteCount: UInt64 = 0, problem: String = "", willServe: Bool = false, highestProposerNodeID: NodeID = 0, keyIDs: [[UInt8]] = [], groupID: GroupID = 0) {
+    public init(token: String = "", address: String = "", clusterID: String = "", seal: [UInt8] = [], phase: StandbyPhase = .catchingUp, appliedIndex: LogIndex = 0, imageByteCount: UInt64 = 0, problem: String = "", willServe: Bool = false, highestProposerNodeID: NodeID = 0, keyIDs: [[UInt8]] = [], groupID: GroupID = 0, proves: Bool = false, provenID: UInt64 = 0, provenByteCount: UInt64 = 0, nodeProblem: String = "") {
         self.token = token
         self.address = address
         self.clusterID = clusterID
@@ -102,6 +115,10 @@ public struct DescribeStandbyResponse: WireMessage {
         self.highestProposerNodeID = highestProposerNodeID
         self.keyIDs = keyIDs
         self.groupID = groupID
+        self.proves = proves
+        self.provenID = provenID
+        self.provenByteCount = provenByteCount
+        self.nodeProblem = nodeProblem
     }
 }
 
@@ -131,11 +148,19 @@ extension DescribeStandbyResponse: ProtobufMessage {
             willServe: raw.pointee.will_serve != 0,
             highestProposerNodeID: try FieldReader.identifier(raw.pointee.highest_proposer_node_id, "raftoral.DescribeStandbyResponse.highest_proposer_node_id"),
             keyIDs: try FieldReader.list(raw.pointee.n_key_ids, raw.pointee.key_ids) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
-            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.DescribeStandbyResponse.group_id"))
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.DescribeStandbyResponse.group_id"),
+            proves: raw.pointee.proves != 0,
+            provenID: raw.pointee.proven_id,
+            provenByteCount: raw.pointee.proven_byte_count,
+            nodeProblem: try FieldReader.text(raw.pointee.node_problem, "raftoral.DescribeStandbyResponse.node_problem"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.nodeProblem.isEmpty { writer.text(16, self.nodeProblem) }
+        if self.provenByteCount != 0 { writer.varint(15, UInt64(truncatingIfNeeded: self.provenByteCount)) }
+        if self.provenID != 0 { writer.varint(14, UInt64(truncatingIfNeeded: self.provenID)) }
+        if self.proves { writer.varint(13, self.proves ? 1 : 0) }
         if self.groupID.rawValue != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
         for element in self.keyIDs.reversed() { writer.bytes(11, element) }
         if self.highestProposerNodeID.rawValue != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.highestProposerNodeID.rawValue)) }

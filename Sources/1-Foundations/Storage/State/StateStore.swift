@@ -241,7 +241,7 @@ package final class StateStore {
     }
 
     /// As `StatePages.check(piece:)`, between two writes; nil when the file cannot be checked now. It leaves no note of damage.
-    func scrub(piece: UInt64, completion: @escaping (Result<UInt64?, StorageError>) -> Void) {
+    package func scrub(piece: UInt64, completion: @escaping (Result<UInt64?, StorageError>) -> Void) {
         write { file throws(StorageError) -> Result<UInt64?, StorageError> in
             if file.isTorn { return .success(nil) }
             let wasUnreadable = file.unreadablePiece.take() == piece

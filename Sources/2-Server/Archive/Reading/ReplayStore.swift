@@ -228,6 +228,11 @@ final class ReplayStore {
         return try await completed { store.read(query, completion: $0) }.get()
     }
 
+    /// As `StateStore.scrub`.
+    func scrub(piece: UInt64) async throws(StorageError) -> UInt64? {
+        try await completed { store.scrub(piece: piece, completion: $0) }.get()
+    }
+
     // MARK: - Closing
 
     func close() async {

@@ -41,6 +41,8 @@ package final class Replayer {
     private let environment: Environment
     private let limits: Limits
     private var replay: ChainReplay?
+    /// The store has turned out to be damaged.
+    private(set) var isDamaged = false
     private var isAborted = false
 
     /// The caller keeps other processes out of `directory`.
@@ -87,6 +89,21 @@ package final class Replayer {
         }
     }
 
+    func scrub(piece: UInt64) async throws(ArchiveError) -> UInt64? {
+        try await using { replay throws(ArchiveError) in
+            try await onLocalDisk { () throws(StorageError) in try await replay.store.scrub(piece: piece) }
+        }
+    }
+
+    /// The next `advance` begins with an image.
+    func discardStore() async throws(ArchiveError) {
+        await close()
+        do throws(DiskError) { try Self.removeFiles(in: directory, environment.disk) } catch {
+            throw ArchiveError(error)
+        }
+        (replay, isDamaged) = (nil, false)
+    }
+
     /// Closes the file without a flush. The next `advance` opens it again.
     package func close() async { await replay?.store.close() }
 
@@ -104,6 +121,7 @@ package final class Replayer {
             // The machine has given changes to a batch that may be lost, so it has to be loaded again.
             await close()
             guard case .damaged(let file, _, let reason) = cause else { throw error }
+            isDamaged = true
             throw .refused("\(file) is damaged: \(reason). Check the disk, delete \(directory), and begin again")
         }
     }

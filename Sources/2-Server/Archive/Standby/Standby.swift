@@ -28,6 +28,8 @@ package final class Standby {
     /// As `ArchiveChain.didAccept`.
     package var didAccept: (ObjectHeader) -> Void = { _ in }
     package var pollMilliseconds = Standby.standbyPollMilliseconds
+    /// Why the node would not start with its settings and files as they are now.
+    package var findNodeProblem: () -> String? = { nil }
     package private(set) var report: StandbyReport
 
     private let directory: StandbyDirectory
@@ -49,12 +51,14 @@ package final class Standby {
     /// When all leases of the old cluster have ended. A restart begins the wait again.
     private var fenceEnd: Nanoseconds?
     private var flushedAt: Nanoseconds
+    private var nodeCheckAt: Nanoseconds = 0
     private var contactAt: Nanoseconds
     /// The cluster's time of the newest applied entry; before the first one, the time of the start.
     private var appliedMilliseconds: Int64
     private var failureCount: UInt64 = 0
     private var pause: Promise<Void>?
     private var isStopped = false
+    private let scrub = StandbyScrub()
 
     /// Locks the directory until `run` ends. Blocks.
     /// - Parameters:
@@ -108,6 +112,9 @@ package final class Standby {
     /// Ends the pause between two reads of the archive, so that a seal or a stop takes effect at once.
     package func hurry() { pause?.fulfill(()) }
 
+    /// `report.provenID` gets this value when the standby has read its whole store.
+    package func prove(_ id: UInt64) { if id != 0 { scrub.wantedID = id } }
+
     /// `run` returns when the request that is under way has ended. The next start replays what was not durable.
     package func stop() {
         isStopped = true
@@ -137,6 +144,12 @@ package final class Standby {
     /// Applies what the archive has now. Returns why the standby has to end, if so.
     private func follow() async throws(ArchiveError) -> StandbyError? {
         let (chain, replayer) = try await open()
+        // Without an archive, a damaged copy is better than none.
+        if replayer.isDamaged, try await ArchiveImages(chain).newest() != nil {
+            try await replayer.discardStore()
+            scrub.restart()
+            (report.phase, report.index, report.provenID) = (.catchingUp, 0, 0)
+        }
         if chains == nil {
             replayer.undividedIndex = undividedIndex
             switch try await advance(replayer, to: .end) {
@@ -192,6 +205,14 @@ package final class Standby {
             try await replayer.flush()
             flushedAt = now
         }
+        if replayer.head != nil { try await scrub.advance(in: replayer, environment.clock) }
+        if report.provenID != scrub.provenID || now >= nodeCheckAt {
+            (report.nodeProblem, nodeCheckAt) = (
+                findNodeProblem() ?? directory.lackOfSpace(limits),
+                now + .milliseconds(Self.standbyRetryMillisecondsMax)
+            )
+        }
+        (report.provenID, report.provenByteCount) = (scrub.provenID, scrub.byteCount)
         if report.phase != .following || report.problem != nil { onEvent(.caughtUp(report.index)) }
         (report.phase, report.imageByteCount) = (.following, 0)
     }
@@ -248,10 +269,7 @@ package final class Standby {
         }
         if try replayer.openedIndex() > seal.last {
             // The standby has taken an image, or the entries of one millisecond, before it knew of a second group.
-            await replayer.close()
-            do throws(DiskError) { try Replayer.removeFiles(in: directory.data.statePath, environment.disk) } catch {
-                throw ArchiveError(error)
-            }
+            try await replayer.discardStore()
         }
         _ = try await advance(replayer, to: .index(seal.last))
         guard replayer.index == seal.last, replayer.head?.digest == seal.digestAfter else {
@@ -294,7 +312,8 @@ package final class Standby {
 
     /// Nil if the standby could be promoted at once. An archive that no longer grows is no reason.
     package var unreadyReason: String? {
-        report.problem ?? (report.phase == .catchingUp ? "the standby is catching up with the archive" : nil)
+        report.problem ?? report.nodeProblem
+            ?? (report.phase == .catchingUp ? "the standby is catching up with the archive" : nil)
     }
 
     package func collect(into exposition: inout Exposition) {

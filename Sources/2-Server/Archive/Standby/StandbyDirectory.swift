@@ -75,4 +75,14 @@ final class StandbyDirectory {
             throw .refused("\(error)")
         }
     }
+
+    func lackOfSpace(_ limits: Limits) -> String? {
+        let stored =
+            (try? StateFiles.byteCount(of: StateStore.path(of: record.group, in: data.statePath), file.disk)) ?? 0
+        let needed =
+            SpaceReserve.byteCount(forStoreOf: stored, limits.log) + limits.log.reserveByteCount
+            + limits.log.segmentByteCount
+        guard let free = try? file.disk.availableByteCount(data.path), free < needed else { return nil }
+        return "the disk of \(data.path) has \(free) free bytes, and a node needs \(needed): free some space"
+    }
 }

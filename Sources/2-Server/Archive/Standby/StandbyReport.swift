@@ -13,6 +13,11 @@ package struct StandbyReport: Equatable, Sendable {
     package var problem: String?
     /// False if the process ends after the promotion.
     package var willServe = true
+    /// As in `DescribeStandbyResponse`.
+    package var proves = true
+    package var provenID: UInt64 = 0
+    package var provenByteCount: UInt64 = 0
+    package var nodeProblem: String?
     /// The state may remember proposals of a node that the membership in the archive does not show yet.
     var highestProposer = NodeID.none
     /// The keys that the standby can read a seal with. An empty id stands for no encryption.
@@ -29,7 +34,8 @@ package struct StandbyReport: Equatable, Sendable {
         return DescribeStandbyResponse(
             token: record.token, address: record.address, clusterID: record.clusterID, seal: seal.bytes, phase: phase,
             appliedIndex: index, imageByteCount: imageByteCount, problem: problem ?? "", willServe: willServe,
-            highestProposerNodeID: highestProposer, keyIDs: keyIDs, groupID: record.group)
+            highestProposerNodeID: highestProposer, keyIDs: keyIDs, groupID: record.group, proves: proves,
+            provenID: provenID, provenByteCount: provenByteCount, nodeProblem: nodeProblem ?? "")
     }
 
     /// The result is nil for a message that no standby of this release sends.
@@ -39,6 +45,8 @@ package struct StandbyReport: Equatable, Sendable {
         (phase, index, imageByteCount) = (message.phase, message.appliedIndex, message.imageByteCount)
         (willServe, highestProposer, keyIDs) = (message.willServe, message.highestProposerNodeID, message.keyIDs)
         problem = message.problem.isEmpty ? nil : message.problem
+        (proves, provenID, provenByteCount) = (message.proves, message.provenID, message.provenByteCount)
+        nodeProblem = message.nodeProblem.isEmpty ? nil : message.nodeProblem
         var seal = ByteReader(message.seal)
         record.seal = try? ObjectHeader(from: &seal)
         if case .unrecognized = phase { return nil }

@@ -21,6 +21,8 @@ final class Candidate {
     static let promotionCallTimeout = Nanoseconds.seconds(15)
 
     let address: HostPort
+    /// Unless it is 0, each look asks for this proof.
+    var proofID: UInt64 = 0
     private(set) var state = State.silent(GRPCStatus(.unavailable, "it was not asked yet"))
     /// The newest one that the standby has given.
     private(set) var report: StandbyReport?
@@ -74,6 +76,7 @@ final class Candidate {
         if let standby = own?.standby {
             var report = standby.report
             report.willServe = false
+            standby.prove(proofID)
             standby.hurry()
             return try take(report)
         }
@@ -84,7 +87,8 @@ final class Candidate {
         let answer: DescribeStandbyResponse
         do throws(GRPCStatus) {
             answer = try await client.call(
-                DescribeStandbyRequest.methodPath, DescribeStandbyRequest(), DescribeStandbyResponse.self,
+                DescribeStandbyRequest.methodPath, DescribeStandbyRequest(proofID: proofID),
+                DescribeStandbyResponse.self,
                 timeout: Self.promotionCallTimeout)
         } catch {
             state = .silent(error)

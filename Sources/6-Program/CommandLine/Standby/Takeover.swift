@@ -140,6 +140,8 @@ final class Takeover {
         let checked = try await promotion(of: chain).check(old == nil ? proofWithoutStop : nil)
         var milliseconds = checked.fenceMilliseconds
         try await awaitStandbys(reaching: checked.indexes)
+        // After a disaster nothing is left that a bad standby could stop, and each second counts.
+        if old != nil || command.check { try await awaitProofs() }
         if let old {
             let status: ClusterStatusResponse
             do { status = try await old.status() } catch { throw failure(error, at: old.target, "the old cluster") }
@@ -229,6 +231,23 @@ final class Takeover {
                 return candidate.obstacle.map { "\($0), and needs entry \(index)" }
             }
             return behind.isEmpty ? nil : behind.joined(separator: "; ")
+        }
+    }
+
+    private func awaitProofs() async throws {
+        if case .idle = candidates[0].state { return }
+        let id = UInt64.random(in: 1..<1 << 62)
+        for candidate in candidates { candidate.proofID = id }
+        try await wait {
+            try await refresh()
+            let reports = try candidates.map(report).filter(\.proves)
+            if let unfit = reports.first(where: { $0.provenID == id && $0.nodeProblem != nil }) {
+                throw ClientFailure(
+                    "The standby at \(unfit.record.address) could not serve: \(unfit.nodeProblem ?? "")")
+            }
+            return reports.first { $0.provenID != id }.map {
+                "\($0.record.address) has checked \($0.provenByteCount) bytes of its store"
+            }
         }
     }
 

@@ -40,10 +40,14 @@ typedef enum _Raftoral__StandbyPhase {
 struct  Raftoral__DescribeStandbyRequest
 {
   ProtobufCMessage base;
+  /*
+   * unless 0: the standby is to read its whole store, once for each id
+   */
+  uint64_t proof_id;
 };
 #define RAFTORAL__DESCRIBE_STANDBY_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_standby_request__descriptor) \
-     }
+    , 0 }
 
 
 struct  Raftoral__DescribeStandbyResponse
@@ -92,10 +96,23 @@ struct  Raftoral__DescribeStandbyResponse
    * the workflow group that it follows
    */
   uint64_t group_id;
+  /*
+   * false for release 0.4.0
+   */
+  protobuf_c_boolean proves;
+  uint64_t proven_id;
+  /*
+   * of the proof that is under way
+   */
+  uint64_t proven_byte_count;
+  /*
+   * why its node would not serve
+   */
+  char *node_problem;
 };
 #define RAFTORAL__DESCRIBE_STANDBY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_standby_response__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, RAFTORAL__STANDBY_PHASE__STANDBY_PHASE_CATCHING_UP, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, RAFTORAL__STANDBY_PHASE__STANDBY_PHASE_CATCHING_UP, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 /* Raftoral__DescribeStandbyRequest methods */

@@ -111,14 +111,27 @@ package final class StandbyServer {
             call.respond(report.message.encoded())
             standby.hurry()
         }
+        server.unary(DetachStandbyRequest.methodPath) { [standby] call, bytes in
+            guard let order = try? DetachStandbyRequest(decoding: bytes) else {
+                return call.fail(GRPCStatus(.invalidArgument, "the request cannot be read"))
+            }
+            standby.detach(order) { error in
+                if let error {
+                    call.fail(GRPCStatus(.failedPrecondition, "\(error)"))
+                } else {
+                    call.respond(standby.report.message.encoded())
+                }
+            }
+        }
+        let ownPaths = [DescribeStandbyRequest.methodPath, DetachStandbyRequest.methodPath]
         server.setPolicies { path in
             var policy = RoutePolicy()
-            policy.dismissal = path == DescribeStandbyRequest.methodPath ? .stays : .fails
+            policy.dismissal = ownPaths.contains(path) ? .stays : .fails
             return policy
         }
         server.dismissal = refusal
         server.authorizePatiently { [access = security.access] in
-            access?.refusal(of: $0, needing: $0.path == DescribeStandbyRequest.methodPath ? .admin : .anyone)
+            access?.refusal(of: $0, needing: ownPaths.contains($0.path) ? .admin : .anyone)
         }
         return server
     }

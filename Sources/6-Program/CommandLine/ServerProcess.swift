@@ -34,7 +34,7 @@ private enum ServerExit: Int32 {
 /// The life of `raftoral serve`, `dev` and `standby`: the node, and the signals that end it.
 final class ServerProcess {
     private let loop: EventLoop
-    private let settings: ServerSettings
+    private var settings: ServerSettings
     private let logger: RaftoralLogger
     private let supervisor: Supervisor?
     private let service: ServiceState?
@@ -130,6 +130,7 @@ final class ServerProcess {
             supervisor?.didStart()
             service?.settle(as: "Standby")
         }
+        settings.configuration.archive?.isProbed = server.standby.hasProbedStore
         guard let identity else { invariantBroken("only the end of the process stops its standby") }
         Console.show("✓ \(configuration.dataDirectory) is node \(identity.nodeID) of cluster \(identity.clusterID)")
     }

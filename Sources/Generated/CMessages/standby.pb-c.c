@@ -97,6 +97,51 @@ void   raftoral__describe_standby_response__free_unpacked
   assert(message->base.descriptor == &raftoral__describe_standby_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__detach_standby_request__init
+                     (Raftoral__DetachStandbyRequest         *message)
+{
+  static const Raftoral__DetachStandbyRequest init_value = RAFTORAL__DETACH_STANDBY_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__detach_standby_request__get_packed_size
+                     (const Raftoral__DetachStandbyRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__detach_standby_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__detach_standby_request__pack
+                     (const Raftoral__DetachStandbyRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__detach_standby_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__detach_standby_request__pack_to_buffer
+                     (const Raftoral__DetachStandbyRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__detach_standby_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__DetachStandbyRequest *
+       raftoral__detach_standby_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__DetachStandbyRequest *)
+     protobuf_c_message_unpack (&raftoral__detach_standby_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__detach_standby_request__free_unpacked
+                     (Raftoral__DetachStandbyRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__detach_standby_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor raftoral__describe_standby_request__field_descriptors[1] =
 {
   {
@@ -135,7 +180,7 @@ const ProtobufCMessageDescriptor raftoral__describe_standby_request__descriptor 
   (ProtobufCMessageInit) raftoral__describe_standby_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field_descriptors[16] =
+static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field_descriptors[20] =
 {
   {
     "token",
@@ -329,15 +374,67 @@ static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "lacks_archive",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeStandbyResponse, lacks_archive),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_link",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeStandbyResponse, last_link),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_promised",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeStandbyResponse, is_promised),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "applied_milliseconds",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeStandbyResponse, applied_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__describe_standby_response__field_indices_by_name[] = {
   1,   /* field[1] = address */
   5,   /* field[5] = applied_index */
+  19,   /* field[19] = applied_milliseconds */
   2,   /* field[2] = cluster_id */
   11,   /* field[11] = group_id */
   9,   /* field[9] = highest_proposer_node_id */
   6,   /* field[6] = image_byte_count */
+  18,   /* field[18] = is_promised */
   10,   /* field[10] = key_ids */
+  16,   /* field[16] = lacks_archive */
+  17,   /* field[17] = last_link */
   15,   /* field[15] = node_problem */
   4,   /* field[4] = phase */
   7,   /* field[7] = problem */
@@ -351,7 +448,7 @@ static const unsigned raftoral__describe_standby_response__field_indices_by_name
 static const ProtobufCIntRange raftoral__describe_standby_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 16 }
+  { 0, 20 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_standby_response__descriptor =
 {
@@ -361,11 +458,75 @@ const ProtobufCMessageDescriptor raftoral__describe_standby_response__descriptor
   "Raftoral__DescribeStandbyResponse",
   "raftoral",
   sizeof(Raftoral__DescribeStandbyResponse),
-  16,
+  20,
   raftoral__describe_standby_response__field_descriptors,
   raftoral__describe_standby_response__field_indices_by_name,
   1,  raftoral__describe_standby_response__number_ranges,
   (ProtobufCMessageInit) raftoral__describe_standby_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__detach_standby_request__field_descriptors[3] =
+{
+  {
+    "successor",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DetachStandbyRequest, successor),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "applied_index",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DetachStandbyRequest, applied_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "commits",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DetachStandbyRequest, commits),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__detach_standby_request__field_indices_by_name[] = {
+  1,   /* field[1] = applied_index */
+  2,   /* field[2] = commits */
+  0,   /* field[0] = successor */
+};
+static const ProtobufCIntRange raftoral__detach_standby_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__detach_standby_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DetachStandbyRequest",
+  "DetachStandbyRequest",
+  "Raftoral__DetachStandbyRequest",
+  "raftoral",
+  sizeof(Raftoral__DetachStandbyRequest),
+  3,
+  raftoral__detach_standby_request__field_descriptors,
+  raftoral__detach_standby_request__field_indices_by_name,
+  1,  raftoral__detach_standby_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__detach_standby_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCEnumValue raftoral__standby_phase__enum_values_by_number[4] =
@@ -400,12 +561,14 @@ const ProtobufCEnumDescriptor raftoral__standby_phase__descriptor =
   raftoral__standby_phase__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__standby_service__method_descriptors[1] =
+static const ProtobufCMethodDescriptor raftoral__standby_service__method_descriptors[2] =
 {
   { "DescribeStandby", &raftoral__describe_standby_request__descriptor, &raftoral__describe_standby_response__descriptor },
+  { "DetachStandby", &raftoral__detach_standby_request__descriptor, &raftoral__describe_standby_response__descriptor },
 };
 const unsigned raftoral__standby_service__method_indices_by_name[] = {
-  0         /* DescribeStandby */
+  0,        /* DescribeStandby */
+  1         /* DetachStandby */
 };
 const ProtobufCServiceDescriptor raftoral__standby_service__descriptor =
 {
@@ -414,7 +577,7 @@ const ProtobufCServiceDescriptor raftoral__standby_service__descriptor =
   "StandbyService",
   "Raftoral__StandbyService",
   "raftoral",
-  1,
+  2,
   raftoral__standby_service__method_descriptors,
   raftoral__standby_service__method_indices_by_name
 };
@@ -425,6 +588,14 @@ void raftoral__standby_service__describe_standby(ProtobufCService *service,
 {
   assert(service->descriptor == &raftoral__standby_service__descriptor);
   service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__standby_service__detach_standby(ProtobufCService *service,
+                                               const Raftoral__DetachStandbyRequest *input,
+                                               Raftoral__DescribeStandbyResponse_Closure closure,
+                                               void *closure_data)
+{
+  assert(service->descriptor == &raftoral__standby_service__descriptor);
+  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__standby_service__init (Raftoral__StandbyService_Service *service,
                                       Raftoral__StandbyService_ServiceDestroy destroy)

@@ -289,6 +289,7 @@ package enum AllMessages {
         SignOutResponse.self,
         DescribeStandbyRequest.self,
         DescribeStandbyResponse.self,
+        DetachStandbyRequest.self,
         MembershipCommand.self,
         GroupRecord.self,
         NamespaceClaims.self,

@@ -101,8 +101,15 @@ public struct DescribeStandbyResponse: WireMessage {
     public var provenByteCount: UInt64
     /// Why its node would not serve.
     public var nodeProblem: String
+    /// Its last attempt has found no store, or no log in it.
+    public var lacksArchive: Bool
+    /// The header with the newest members that it has applied.
+    public var lastLink: [UInt8]
+    /// `seal` is of a DetachStandby that is not committed.
+    public var isPromised: Bool
+    public var appliedMilliseconds: Int64
 
-    public init(token: String = "", address: String = "", clusterID: String = "", seal: [UInt8] = [], phase: StandbyPhase = .catchingUp, appliedIndex: LogIndex = 0, imageByteCount: UInt64 = 0, problem: String = "", willServe: Bool = false, highestProposerNodeID: NodeID = 0, keyIDs: [[UInt8]] = [], groupID: GroupID = 0, proves: Bool = false, provenID: UInt64 = 0, provenByteCount: UInt64 = 0, nodeProblem: String = "") {
+    public init(token: String = "", address: String = "", clusterID: String = "", seal: [UInt8] = [], phase: StandbyPhase = .catchingUp, appliedIndex: LogIndex = 0, imageByteCount: UInt64 = 0, problem: String = "", willServe: Bool = false, highestProposerNodeID: NodeID = 0, keyIDs: [[UInt8]] = [], groupID: GroupID = 0, proves: Bool = false, provenID: UInt64 = 0, provenByteCount: UInt64 = 0, nodeProblem: String = "", lacksArchive: Bool = false, lastLink: [UInt8] = [], isPromised: Bool = false, appliedMilliseconds: Int64 = 0) {
         self.token = token
         self.address = address
         self.clusterID = clusterID
@@ -119,6 +126,10 @@ public struct DescribeStandbyResponse: WireMessage {
         self.provenID = provenID
         self.provenByteCount = provenByteCount
         self.nodeProblem = nodeProblem
+        self.lacksArchive = lacksArchive
+        self.lastLink = lastLink
+        self.isPromised = isPromised
+        self.appliedMilliseconds = appliedMilliseconds
     }
 }
 
@@ -152,11 +163,19 @@ extension DescribeStandbyResponse: ProtobufMessage {
             proves: raw.pointee.proves != 0,
             provenID: raw.pointee.proven_id,
             provenByteCount: raw.pointee.proven_byte_count,
-            nodeProblem: try FieldReader.text(raw.pointee.node_problem, "raftoral.DescribeStandbyResponse.node_problem"))
+            nodeProblem: try FieldReader.text(raw.pointee.node_problem, "raftoral.DescribeStandbyResponse.node_problem"),
+            lacksArchive: raw.pointee.lacks_archive != 0,
+            lastLink: FieldReader.bytes(raw.pointee.last_link),
+            isPromised: raw.pointee.is_promised != 0,
+            appliedMilliseconds: raw.pointee.applied_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.appliedMilliseconds != 0 { writer.varint(20, UInt64(truncatingIfNeeded: self.appliedMilliseconds)) }
+        if self.isPromised { writer.varint(19, self.isPromised ? 1 : 0) }
+        if !self.lastLink.isEmpty { writer.bytes(18, self.lastLink) }
+        if self.lacksArchive { writer.varint(17, self.lacksArchive ? 1 : 0) }
         if !self.nodeProblem.isEmpty { writer.text(16, self.nodeProblem) }
         if self.provenByteCount != 0 { writer.varint(15, UInt64(truncatingIfNeeded: self.provenByteCount)) }
         if self.provenID != 0 { writer.varint(14, UInt64(truncatingIfNeeded: self.provenID)) }
@@ -176,12 +195,61 @@ extension DescribeStandbyResponse: ProtobufMessage {
     }
 }
 
+/// Each standby first promises, and commits when all have promised.
+public struct DetachStandbyRequest: WireMessage {
+    /// The members of the new cluster.
+    public var successor: [UInt8]
+    /// From which the standby's group continues.
+    public var appliedIndex: LogIndex
+    public var commits: Bool
+
+    public init(successor: [UInt8] = [], appliedIndex: LogIndex = 0, commits: Bool = false) {
+        self.successor = successor
+        self.appliedIndex = appliedIndex
+        self.commits = commits
+    }
+}
+
+extension DetachStandbyRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__DetachStandbyRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__detach_standby_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DetachStandbyRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__detach_standby_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            successor: FieldReader.bytes(raw.pointee.successor),
+            appliedIndex: try FieldReader.identifier(raw.pointee.applied_index, "raftoral.DetachStandbyRequest.applied_index"),
+            commits: raw.pointee.commits != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.commits { writer.varint(3, self.commits ? 1 : 0) }
+        if self.appliedIndex.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.appliedIndex.rawValue)) }
+        if !self.successor.isEmpty { writer.bytes(1, self.successor) }
+    }
+}
+
 /// The paths of `raftoral.StandbyService`.
 public enum StandbyServicePath {
     public static let describeStandby = "/raftoral.StandbyService/DescribeStandby"
+    public static let detachStandby = "/raftoral.StandbyService/DetachStandby"
 }
 
 extension DescribeStandbyRequest: MethodRequest {
     package typealias Answer = DescribeStandbyResponse
     package static var methodPath: String { StandbyServicePath.describeStandby }
+}
+
+extension DetachStandbyRequest: MethodRequest {
+    package typealias Answer = DescribeStandbyResponse
+    package static var methodPath: String { StandbyServicePath.detachStandby }
 }

@@ -216,11 +216,14 @@ package struct Promotion {
                 + "groups in --members")
     }
 
-    static func successor(after last: ObjectHeader, of standbys: [StandbyReport], _ random: inout SeededRandom)
+    static func successor(
+        after last: ObjectHeader, of standbys: [StandbyReport], mayAwaitGroups: Bool = false,
+        _ random: inout SeededRandom
+    )
         throws(ArchiveError) -> MembershipState
     {
         var old = last.members
-        try check(standbys, cover: old.workflowGroups)
+        if !mayAwaitGroups { try check(standbys, cover: old.workflowGroups) }
         old.highestNodeID = standbys.map(\.highestProposer).reduce(old.highestNodeID, max)
         (old.groupIDs, old.protocolLevel) = (
             [.membership, .firstWorkflows], max(old.protocolLevel, last.protocolLevel)

@@ -58,6 +58,10 @@ package final class Standby {
     private var failureCount: UInt64 = 0
     private var pause: Promise<Void>?
     private var isStopped = false
+    private var orders: [(order: DetachStandbyRequest, completion: (ArchiveError?) -> Void)] = []
+    package private(set) var hasProbedStore = false
+    private var newestLink: ObjectHeader?
+    private var advancedAt: Nanoseconds = 0
     private let scrub = StandbyScrub()
 
     /// Locks the directory until `run` ends. Blocks.
@@ -87,9 +91,15 @@ package final class Standby {
         var (refusal, delay) = (nil as StandbyError?, pollMilliseconds)
         while !isStopped, refusal == nil, report.phase != .promoted {
             do throws(ArchiveError) {
+                for (order, completion) in exchange(&orders, with: []) { completion(await carryOut(order)) }
+                if directory.record.isPromised {
+                    throw .store(
+                        ObjectStoreError(.unavailable, "a promotion without the archive has begun: repeat that command")
+                    )
+                }
                 if directory.record.seal == nil { refusal = try await follow() }
                 if !isStopped, try directory.convert(machines, environment, limits) != nil { report.phase = .promoted }
-                (report.problem, delay) = (nil, pollMilliseconds)
+                (report.problem, report.lacksArchive, delay) = (nil, false, pollMilliseconds)
             } catch {
                 guard !isStopped else { break }
                 // Wrong settings show at the first start. Later nobody may be watching, and the cause may pass.
@@ -100,8 +110,9 @@ package final class Standby {
                 (report.problem, failureCount) = ("\(error)", failureCount + 1)
                 delay = error.isTransient ? pollMilliseconds : min(2 * delay, Self.standbyRetryMillisecondsMax)
                 onEvent(.failed(error))
+                await keepOwnState(after: error)
             }
-            if refusal == nil, report.phase != .promoted { await sleep(.milliseconds(delay)) }
+            if refusal == nil, report.phase != .promoted, orders.isEmpty { await sleep(.milliseconds(delay)) }
         }
         await source.take()?.replayer.close()
         directory.data.close()
@@ -159,6 +170,11 @@ package final class Standby {
             }
         }
         if let chains { return try await follow(chains, chain, replayer) }
+        // An archive that has vanished looks like one that does not grow.
+        if now >= advancedAt + .milliseconds(Self.standbyFlushMilliseconds) {
+            guard try await chain.hasBegun() else { throw chain.lack(of: 1) }
+            advancedAt = now
+        }
         try await didCatchUp(replayer)
         return nil
     }
@@ -184,6 +200,7 @@ package final class Standby {
             chains.parts(at: time).contains(where: { $0.group == chain.group })
         else { return nil }
         if replayer.milliseconds <= time, time != reachedMilliseconds || report.problem != nil {
+            reachedMilliseconds = 0
             _ = try await advance(replayer, to: .time(time))
             reachedMilliseconds = time
         }
@@ -193,10 +210,20 @@ package final class Standby {
 
     private func advance(_ replayer: Replayer, to target: ReplayTarget) async throws(ArchiveError) -> ReplayStop {
         let stop = try await replayer.advance(to: target)
-        (report.index, contactAt) = (replayer.index, now)
+        contactAt = now
+        newestLink = replayer.header ?? newestLink
+        try noteState(of: replayer)
         if replayer.header != nil { appliedMilliseconds = replayer.milliseconds }
-        report.highestProposer = (replayer.machine as? any ReplayedMachine)?.proposers.max() ?? .none
         return stop
+    }
+
+    private func noteState(of replayer: Replayer) throws(ArchiveError) {
+        report.index = replayer.index
+        report.highestProposer = (replayer.machine as? any ReplayedMachine)?.proposers.max() ?? .none
+        report.milliseconds = max(reachedMilliseconds, replayer.machine?.logMilliseconds ?? 0)
+        let known = directory.record.lastLink
+        guard let link = newestLink, link.members != known?.members || link.branches != known?.branches else { return }
+        try record { $0.lastLink = link }
     }
 
     private func didCatchUp(_ replayer: Replayer) async throws(ArchiveError) {
@@ -218,14 +245,23 @@ package final class Standby {
     }
 
     private func open() async throws(ArchiveError) -> (chain: ArchiveChain, replayer: Replayer) {
-        if let source { return source }
+        if let source, hasProbedStore { return source }
         let id = directory.record.clusterID.isEmpty ? try await chooseCluster() : directory.record.clusterID
         // The node will write to the store, and must not learn only after the seal that it may not.
         try await inStore { () throws(ObjectStoreError) in try await StoreProbe.run(store, id: random.next()) }
         guard !isStopped else { throw .storage(.closed) }
         if id != directory.record.clusterID { try record { $0.clusterID = id } }
+        hasProbedStore = true
+        onEvent(.follows(clusterID: id))
+        return ownSource()
+    }
+
+    /// It calls no store. Precondition: the standby has found its cluster.
+    private func ownSource() -> (chain: ArchiveChain, replayer: Replayer) {
+        if let source { return source }
         let chain = ArchiveChain(
-            store, clusterID: id, group: directory.record.group, keys: keys, work: environment.work, bugs: bugs)
+            store, clusterID: directory.record.clusterID, group: directory.record.group, keys: keys,
+            work: environment.work, bugs: bugs)
         if chain.group != .firstWorkflows { chains = GroupChains(chain) }
         chain.didAccept = didAccept
         let replayer = Replayer(
@@ -233,7 +269,6 @@ package final class Standby {
             limits: limits)
         replayer.onEvent = { [weak self] in self?.didReplay($0) }
         source = (chain, replayer)
-        onEvent(.follows(clusterID: id))
         return (chain, replayer)
     }
 
@@ -253,6 +288,7 @@ package final class Standby {
         switch event {
         case .image(_, let doneByteCount, _): (report.phase, report.imageByteCount) = (.catchingUp, doneByteCount)
         case .applied(let header):
+            (newestLink, advancedAt) = (header, now)
             (report.index, report.imageByteCount, appliedMilliseconds) = (header.last, 0, header.lastMilliseconds)
         default: break
         }
@@ -306,6 +342,40 @@ package final class Standby {
         _ = try await next.append(LogObject(seal.beginning(after: chain.clusterID)))
         try record { $0.seal = seal }
         return nil
+    }
+
+    // MARK: - Without the archive
+
+    /// The standby takes the order between two looks at the archive.
+    package func detach(_ order: DetachStandbyRequest, completion: @escaping (ArchiveError?) -> Void) {
+        guard orders.isEmpty else { return completion(.refused("another promotion is under way: try again")) }
+        orders.append((order, completion))
+        hurry()
+    }
+
+    /// What the standby has may be the only copy now.
+    private func keepOwnState(after error: ArchiveError) async {
+        report.lacksArchive = if case .store = error { true } else { error.isDamage }
+        guard report.lacksArchive, !directory.record.clusterID.isEmpty,
+            directory.record.seal == nil || directory.record.isPromised
+        else { return }
+        let replayer = ownSource().replayer
+        guard (try? replayer.openedIndex()) != nil, (try? await replayer.flush()) != nil else { return }
+        try? noteState(of: replayer)
+    }
+
+    private func carryOut(_ order: DetachStandbyRequest) async -> ArchiveError? {
+        guard report.lacksArchive, fenceEnd == nil, let replayer = source?.replayer else {
+            return .refused("this standby has its archive, or a seal from it")
+        }
+        do throws(ArchiveError) {
+            var next = directory.record
+            try next.take(order, at: try replayer.openedIndex())
+            try await replayer.flush()
+            await replayer.close()
+            try record { $0 = next }
+            return nil
+        } catch { return error }
     }
 
     // MARK: - Health

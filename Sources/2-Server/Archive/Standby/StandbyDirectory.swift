@@ -65,7 +65,9 @@ final class StandbyDirectory {
         -> NodeIdentity?
     {
         if let identity = data.identity { return identity }
-        guard let seal = record.seal, let member = record.member(of: seal.members) else { return nil }
+        guard !record.isPromised, let seal = record.seal, let member = record.member(of: seal.members) else {
+            return nil
+        }
         do {
             return try Succession.convert(
                 data, at: seal.last, into: member, of: seal.members, machines: machines, environment: environment,

@@ -6,7 +6,7 @@ import RaftoralStorage
 /// What a standby keeps in its `StandbyFile`. It stays after the promotion, so that both commands can be repeated.
 ///
 /// The content is three strings (token, address, cluster id), the group (varint), and the varint 0, or 1 and the header
-/// of a seal.
+/// of a seal. After release 0.4.0, the header of the last link and the varint `isPromised` may follow.
 ///
 /// A standby has `state/N.state`, and neither a log nor an `identity`, so nodes refuse its directory. After the fence
 /// it takes these steps, each of which it can repeat after a crash:
@@ -26,13 +26,21 @@ package struct StandbyRecord: Equatable, Sendable {
     package var group = GroupID.firstWorkflows
     /// Set when the fence has passed and the successor's chain has begun. From then on the store may be beyond the seal.
     package var seal: ObjectHeader?
+    /// The applied link that has last changed the members, for a `Detachment`.
+    var lastLink: ObjectHeader?
+    /// The seal is that of a `Detachment`, which is not committed yet.
+    package var isPromised = false
 
     /// Returns nil if the directory has never been a standby's. Blocks.
     package static func load(from file: StandbyFile) throws(StandbyError) -> StandbyRecord? {
         do {
             guard let bytes = try file.load() else { return nil }
             var reader = ByteReader(bytes)
-            let record = try read(from: &reader)
+            var record = try read(from: &reader)
+            if reader.offset < bytes.count {
+                record.lastLink = try ObjectHeader(from: &reader)
+                record.isPromised = try reader.number(below: 2) == 1
+            }
             try reader.end()
             return record
         } catch {
@@ -58,6 +66,9 @@ package struct StandbyRecord: Equatable, Sendable {
         writer.append(varint: group.rawValue)
         writer.append(varint: seal == nil ? 0 : 1)
         seal?.write(to: &writer)
+        guard let lastLink else { return }
+        lastLink.write(to: &writer)
+        writer.append(varint: isPromised ? 1 : 0)
     }
 
     static func read(from reader: inout ByteReader) throws(MalformedBytes) -> StandbyRecord {

@@ -18,6 +18,9 @@ package struct StandbyReport: Equatable, Sendable {
     package var provenID: UInt64 = 0
     package var provenByteCount: UInt64 = 0
     package var nodeProblem: String?
+    package var lacksArchive = false
+    /// The standby has all entries up to this time.
+    package var milliseconds: Int64 = 0
     /// The state may remember proposals of a node that the membership in the archive does not show yet.
     var highestProposer = NodeID.none
     /// The keys that the standby can read a seal with. An empty id stands for no encryption.
@@ -29,13 +32,16 @@ package struct StandbyReport: Equatable, Sendable {
     }
 
     package var message: DescribeStandbyResponse {
-        var seal = ByteWriter()
+        var (seal, link) = (ByteWriter(), ByteWriter())
+        record.lastLink?.write(to: &link)
         record.seal?.write(to: &seal)
         return DescribeStandbyResponse(
             token: record.token, address: record.address, clusterID: record.clusterID, seal: seal.bytes, phase: phase,
             appliedIndex: index, imageByteCount: imageByteCount, problem: problem ?? "", willServe: willServe,
             highestProposerNodeID: highestProposer, keyIDs: keyIDs, groupID: record.group, proves: proves,
-            provenID: provenID, provenByteCount: provenByteCount, nodeProblem: nodeProblem ?? "")
+            provenID: provenID, provenByteCount: provenByteCount, nodeProblem: nodeProblem ?? "",
+            lacksArchive: lacksArchive, lastLink: link.bytes, isPromised: record.isPromised,
+            appliedMilliseconds: milliseconds)
     }
 
     /// The result is nil for a message that no standby of this release sends.
@@ -47,7 +53,11 @@ package struct StandbyReport: Equatable, Sendable {
         problem = message.problem.isEmpty ? nil : message.problem
         (proves, provenID, provenByteCount) = (message.proves, message.provenID, message.provenByteCount)
         nodeProblem = message.nodeProblem.isEmpty ? nil : message.nodeProblem
-        var seal = ByteReader(message.seal)
+        (lacksArchive, record.isPromised, milliseconds) = (
+            message.lacksArchive, message.isPromised, message.appliedMilliseconds
+        )
+        var (seal, link) = (ByteReader(message.seal), ByteReader(message.lastLink))
+        record.lastLink = try? ObjectHeader(from: &link)
         record.seal = try? ObjectHeader(from: &seal)
         if case .unrecognized = phase { return nil }
         guard record.isWellFormed, record.seal != nil || message.seal.isEmpty,

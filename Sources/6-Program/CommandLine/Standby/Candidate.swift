@@ -110,6 +110,24 @@ final class Candidate {
         (state, self.report, record) = (.standby(report), report, report.record)
     }
 
+    func detach(_ order: DetachStandbyRequest, timeout: Nanoseconds) async throws {
+        if let standby = own?.standby {
+            if let error = await completed({ standby.detach(order, completion: $0) }) { throw error }
+            return
+        }
+        let client = NodeClient(address, environment)
+        defer { client.close() }
+        do throws(GRPCStatus) {
+            _ = try await client.call(
+                DetachStandbyRequest.methodPath, order, DescribeStandbyResponse.self, timeout: timeout)
+        } catch {
+            // The standby may close its port before the answer has left.
+            guard order.commits, error.code == .unavailable else {
+                throw ClientFailure("The standby at \(address) has not agreed: \(error.message)")
+            }
+        }
+    }
+
     func isNamed(by successor: MembershipState) -> Bool {
         if case .node(let status) = state { return status.clusterID == successor.clusterID }
         if let record { return record.member(of: successor) != nil }

@@ -35,6 +35,12 @@ extension StandbyCommand {
             help: "With several groups: continue from the newest time that all have, or from the newest state of each.")
         var cut: Cut.Choice?
 
+        @Flag(
+            help:
+                "With --old-cluster-is-down: continue from what the standbys have, although the archive may come back with more."
+        )
+        var withoutArchive = false
+
         @Flag(help: "Only say whether the promotion could begin. Nothing is written or stopped.")
         var check = false
 
@@ -59,6 +65,9 @@ extension StandbyCommand {
             if from != nil, cut != nil { throw UsageError("--from loses nothing in any group: leave --cut out.") }
             if from != nil, oldClusterIsDown {
                 throw UsageError("--from stops a cluster that runs: leave --old-cluster-is-down out.")
+            }
+            if withoutArchive, !oldClusterIsDown {
+                throw UsageError("--without-archive cannot stop the old cluster: also give --old-cluster-is-down.")
             }
             if !(1...86_400).contains(timeout) { throw UsageError("--timeout is from 1 to 86400 seconds.") }
         }

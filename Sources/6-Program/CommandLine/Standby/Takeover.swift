@@ -9,9 +9,6 @@ import RaftoralTransport
 /// The steps of `raftoral standby promote`. All checks come before the two steps that cannot be undone: the stop and the seal. It
 /// keeps no state of its own, so a repetition continues where the archive and the standbys are.
 final class Takeover {
-    /// `raftoral standby promote` asks the standbys at least this often.
-    private static let promotionPollInterval = Nanoseconds.milliseconds(50)
-
     /// How long a planned switch waits for the old nodes to confirm their stop. Then the standbys wait for the leases instead.
     private static let confirmationTimeout = Nanoseconds.seconds(10)
 
@@ -22,6 +19,7 @@ final class Takeover {
     private let store: any ObjectStore
     private let keys: ArchiveKeys
     private let progress: ArchiveProgress
+    private let wait: PromotionWait
     private let candidates: [Candidate]
     private let old: NodeClient?
 
@@ -29,6 +27,7 @@ final class Takeover {
         let environment = try command.security.applied(
             to: loop.environment(disk: FileDisk(), randomSeed: .random(in: .min ... .max)))
         (self.command, self.environment, progress) = (command, environment, ArchiveProgress(clock: loop.clock))
+        wait = PromotionWait(clock: loop.clock, timeoutSeconds: command.timeout, progress: progress)
         (store, keys) = (try command.location.store(on: loop), try command.location.keys())
         candidates =
             try command.dataDir.map { [try Candidate(directory: $0, environment)] }
@@ -48,6 +47,10 @@ final class Takeover {
             try candidates[0].follow(in: directory, store: store, keys: keys, limits: limits)
         }
         try await refresh()
+        if command.oldClusterIsDown, await isArchiveLost() {
+            standing = "Nothing is sealed. Repeat the command to continue."
+            return try await Salvage(candidates: candidates, command: command, wait: wait).run()
+        }
         let chain = try await followedChain()
         let end = try await chain.authenticEnd()
         try await showReach(of: chain, endingIn: end)
@@ -62,6 +65,20 @@ final class Takeover {
         let milliseconds = try await prepare(chain)
         if command.check { return Console.show("✓ The promotion could begin. \(fence(of: milliseconds))") }
         try await finish(chain, try await seal(chain, by: try promotion(of: chain)))
+    }
+
+    /// A store that only fails may come back with later entries, so that takes the operator's word.
+    private func isArchiveLost() async -> Bool {
+        if command.withoutArchive || candidates.contains(where: { $0.record?.isPromised == true }) { return true }
+        guard let record = candidates.compactMap(\.record).first, !record.clusterID.isEmpty, record.seal == nil else {
+            return false
+        }
+        let hasLog = try? await ArchiveChain(store, clusterID: record.clusterID, keys: keys, work: environment.work)
+            .hasBegun()
+        if hasLog == nil || candidates.contains(where: { $0.report?.lacksArchive == true }) {
+            standing += " If the archive is lost for good, add --without-archive."
+        }
+        return hasLog == false
     }
 
     private func showReach(of chain: ArchiveChain, endingIn end: ObjectHeader) async throws {
@@ -205,7 +222,7 @@ final class Takeover {
             if answer?.unconfirmedNodeIDs == [] {
                 open.removeFirst()
             } else {
-                await completed { done in _ = clock.schedule(after: Self.promotionPollInterval) { done(()) } }
+                await completed { done in _ = clock.schedule(after: PromotionWait.promotionPollInterval) { done(()) } }
             }
         }
         if let chain = open.first {
@@ -360,21 +377,6 @@ final class Takeover {
     // MARK: - Asking and waiting
 
     private func refresh() async throws { for candidate in candidates { try await candidate.refresh() } }
-
-    /// Waits until `obstacle` returns nil. A text that it has not returned lately counts as progress.
-    private func wait(extra: Nanoseconds = 0, _ obstacle: () async throws -> String?) async throws {
-        let clock = environment.clock
-        var (recent, changedAt, pause) = ([String](), clock.now, Nanoseconds.milliseconds(2))
-        while let text = try await obstacle() {
-            if !recent.contains(text) { (recent, changedAt) = (recent.suffix(64) + [text], clock.now) }
-            guard clock.now - changedAt < .seconds(command.timeout) + extra else {
-                throw ClientFailure("No progress within --timeout: \(text).", .unavailable)
-            }
-            progress.show(text)
-            await completed { done in _ = clock.schedule(after: pause) { done(()) } }
-            pause = min(2 * pause, Self.promotionPollInterval)
-        }
-    }
 
     private func failure(_ status: GRPCStatus, at address: HostPort, _ subject: String) -> ClientFailure {
         var failure = ClientFailure(status, at: [address])

@@ -17,6 +17,7 @@ PROTOBUF_C__BEGIN_DECLS
 
 typedef struct Raftoral__DescribeStandbyRequest Raftoral__DescribeStandbyRequest;
 typedef struct Raftoral__DescribeStandbyResponse Raftoral__DescribeStandbyResponse;
+typedef struct Raftoral__DetachStandbyRequest Raftoral__DetachStandbyRequest;
 
 
 /* --- enums --- */
@@ -109,10 +110,44 @@ struct  Raftoral__DescribeStandbyResponse
    * why its node would not serve
    */
   char *node_problem;
+  /*
+   * its last attempt has found no store, or no log in it
+   */
+  protobuf_c_boolean lacks_archive;
+  /*
+   * the header with the newest members that it has applied
+   */
+  ProtobufCBinaryData last_link;
+  /*
+   * `seal` is of a DetachStandby that is not committed
+   */
+  protobuf_c_boolean is_promised;
+  int64_t applied_milliseconds;
 };
 #define RAFTORAL__DESCRIBE_STANDBY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_standby_response__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, RAFTORAL__STANDBY_PHASE__STANDBY_PHASE_CATCHING_UP, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, RAFTORAL__STANDBY_PHASE__STANDBY_PHASE_CATCHING_UP, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0 }
+
+
+/*
+ * Each standby first promises, and commits when all have promised.
+ */
+struct  Raftoral__DetachStandbyRequest
+{
+  ProtobufCMessage base;
+  /*
+   * the members of the new cluster
+   */
+  ProtobufCBinaryData successor;
+  /*
+   * from which the standby's group continues
+   */
+  uint64_t applied_index;
+  protobuf_c_boolean commits;
+};
+#define RAFTORAL__DETACH_STANDBY_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__detach_standby_request__descriptor) \
+    , {0,NULL}, 0, 0 }
 
 
 /* Raftoral__DescribeStandbyRequest methods */
@@ -153,6 +188,25 @@ Raftoral__DescribeStandbyResponse *
 void   raftoral__describe_standby_response__free_unpacked
                      (Raftoral__DescribeStandbyResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__DetachStandbyRequest methods */
+void   raftoral__detach_standby_request__init
+                     (Raftoral__DetachStandbyRequest         *message);
+size_t raftoral__detach_standby_request__get_packed_size
+                     (const Raftoral__DetachStandbyRequest   *message);
+size_t raftoral__detach_standby_request__pack
+                     (const Raftoral__DetachStandbyRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__detach_standby_request__pack_to_buffer
+                     (const Raftoral__DetachStandbyRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__DetachStandbyRequest *
+       raftoral__detach_standby_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__detach_standby_request__free_unpacked
+                     (Raftoral__DetachStandbyRequest *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__DescribeStandbyRequest_Closure)
@@ -160,6 +214,9 @@ typedef void (*Raftoral__DescribeStandbyRequest_Closure)
                   void *closure_data);
 typedef void (*Raftoral__DescribeStandbyResponse_Closure)
                  (const Raftoral__DescribeStandbyResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__DetachStandbyRequest_Closure)
+                 (const Raftoral__DetachStandbyRequest *message,
                   void *closure_data);
 
 /* --- services --- */
@@ -172,6 +229,10 @@ struct Raftoral__StandbyService_Service
                            const Raftoral__DescribeStandbyRequest *input,
                            Raftoral__DescribeStandbyResponse_Closure closure,
                            void *closure_data);
+  void (*detach_standby)(Raftoral__StandbyService_Service *service,
+                         const Raftoral__DetachStandbyRequest *input,
+                         Raftoral__DescribeStandbyResponse_Closure closure,
+                         void *closure_data);
 };
 typedef void (*Raftoral__StandbyService_ServiceDestroy)(Raftoral__StandbyService_Service *);
 void raftoral__standby_service__init (Raftoral__StandbyService_Service *service,
@@ -180,17 +241,23 @@ void raftoral__standby_service__init (Raftoral__StandbyService_Service *service,
     { &raftoral__standby_service__descriptor, protobuf_c_service_invoke_internal, NULL }
 #define RAFTORAL__STANDBY_SERVICE__INIT(function_prefix__) \
     { RAFTORAL__STANDBY_SERVICE__BASE_INIT,\
-      function_prefix__ ## describe_standby  }
+      function_prefix__ ## describe_standby,\
+      function_prefix__ ## detach_standby  }
 void raftoral__standby_service__describe_standby(ProtobufCService *service,
                                                  const Raftoral__DescribeStandbyRequest *input,
                                                  Raftoral__DescribeStandbyResponse_Closure closure,
                                                  void *closure_data);
+void raftoral__standby_service__detach_standby(ProtobufCService *service,
+                                               const Raftoral__DetachStandbyRequest *input,
+                                               Raftoral__DescribeStandbyResponse_Closure closure,
+                                               void *closure_data);
 
 /* --- descriptors --- */
 
 extern const ProtobufCEnumDescriptor    raftoral__standby_phase__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__describe_standby_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__describe_standby_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__detach_standby_request__descriptor;
 extern const ProtobufCServiceDescriptor raftoral__standby_service__descriptor;
 
 PROTOBUF_C__END_DECLS

@@ -1,3 +1,4 @@
+import RaftoralArchive
 import FoundationEssentials
 import Glibc
 import Raftoral
@@ -88,8 +89,16 @@ final class ServerProcess {
     private func start() async {
         let process = LoopBound(self, to: loop)
         do {
+            var replaced: (record: StandbyRecord, end: ObjectHeader)?
             if let options = settings.standby {
-                try await follow(options)
+                do { try await follow(options) } catch StandbyError.isMember(let record, let end)
+                    where !options.exitWhenPromoted
+                {
+                    Console.show("\(StandbyError.isMember(record, end))")
+                    settings.configuration.peers = end.members.members.filter { $0.address != record.address }
+                        .compactMap { HostPort($0.address) }
+                    replaced = (record, end)
+                }
                 if options.exitWhenPromoted { return end() }
             }
             let skipsTime = settings.configuration.development?.timeSkipping != nil
@@ -104,6 +113,10 @@ final class ServerProcess {
                 },
                 workflows: { SampleWorkflows.register(in: &$0) })
             self.node = node
+            if let (record, end) = replaced {
+                try record.saveAsPromoted(
+                    after: end, to: StandbyFile(directory: settings.configuration.dataDirectory, disk: FileDisk()))
+            }
             try await announce(node)
             supervisor?.didStart()
             if service != nil { try await node.call { node -> Void in process.value.service?.watch(node) } }

@@ -60,6 +60,7 @@ package final class Standby {
     private var isStopped = false
     private var orders: [(order: DetachStandbyRequest, completion: (ArchiveError?) -> Void)] = []
     package private(set) var hasProbedStore = false
+    private var membership: StandbyError?
     private var newestLink: ObjectHeader?
     private var advancedAt: Nanoseconds = 0
     private let scrub = StandbyScrub()
@@ -104,7 +105,7 @@ package final class Standby {
                 guard !isStopped else { break }
                 // Wrong settings show at the first start. Later nobody may be watching, and the cause may pass.
                 if directory.record.clusterID.isEmpty, !error.isTransient {
-                    refusal = .refused("\(error)")
+                    refusal = membership ?? .refused("\(error)")
                     break
                 }
                 (report.problem, failureCount) = ("\(error)", failureCount + 1)
@@ -279,7 +280,13 @@ package final class Standby {
         }
         let chain = try await ArchiveChain.choose(wantedClusterID, in: store, keys: keys, work: environment.work)
         // The newest image may be after the common time of several groups.
-        chains = try await chain.authenticEnd().branches.isEmpty ? nil : GroupChains(chain)
+        let end = try await chain.authenticEnd()
+        chains = end.branches.isEmpty ? nil : GroupChains(chain)
+        if wantedClusterID == nil, end.kind != .seal, directory.record.isPlaceOfNode(in: end.members) {
+            try directory.release()
+            membership = .isMember(directory.record, end)
+            throw .storage(.closed)
+        }
         return chain.clusterID
     }
 

@@ -17,7 +17,7 @@ final class StandbyDirectory {
     {
         do { data = try DataDirectory.openForStandby(path, disk: disk) } catch { throw .refused("\(error)") }
         file = StandbyFile(directory: path, disk: disk)
-        let token = "standby-\(String(random.next(), radix: 36))\(String(random.next(), radix: 36))"
+        let token = "\(StandbyRecord.tokenPrefix)\(String(random.next(), radix: 36))\(String(random.next(), radix: 36))"
         record = StandbyRecord(token: token, address: address.description)
         do { try claim(for: clusterID, group, disk) } catch {
             data.close()
@@ -51,6 +51,11 @@ final class StandbyDirectory {
         if next.seal == nil { next.address = record.address }
         record = next
         do { if next != found { try save(next) } } catch { throw .refused("\(error)") }
+    }
+
+    /// Leaves the directory to a node. Precondition: the standby has not followed any cluster.
+    func release() throws(ArchiveError) {
+        do throws(DiskError) { try file.disk.remove(file.path) } catch { throw ArchiveError(error) }
     }
 
     func save(_ next: StandbyRecord) throws(ArchiveError) {

@@ -8,9 +8,15 @@ package enum StandbyError: Error, Sendable, CustomStringConvertible {
     /// The seal names other standbys.
     case notNamed(address: String, successor: MembershipState)
 
+    /// The empty directory is at the address of a node that a promotion has made. The header has the members of its cluster.
+    case isMember(StandbyRecord, ObjectHeader)
+
     package var description: String {
         switch self {
         case .refused(let text): return text
+        case .isMember(let record, let end):
+            return
+                "\(record.address) is a member of cluster \(end.members.clusterID), and has lost its data. To follow that cluster instead of joining it, give --cluster \(end.members.clusterID)."
         case .notNamed(let address, let successor):
             let addresses = successor.members.map(\.address)
             let peers = addresses.joined(separator: ",")

@@ -16,6 +16,8 @@ import RaftoralStorage
 /// 3. It raises the store's index and term by 1, with the new voters (`Succession`), and writes `state/0.state`.
 /// 4. It writes `identity`.
 package struct StandbyRecord: Equatable, Sendable {
+    static let tokenPrefix = "standby-"
+
     /// A seal names the directory by this random text. An emptied directory at the same address must not become the same node
     /// again, because it has forgotten that node's votes and entries.
     package var token: String
@@ -53,6 +55,21 @@ package struct StandbyRecord: Equatable, Sendable {
 
     package func member(of successor: MembershipState) -> MembershipRecord? {
         successor.members.first { $0.requestID == token && $0.address == address && $0.group == group }
+    }
+
+    /// Whether a promoted cluster has a member here, and others from which it can get its group's data again.
+    func isPlaceOfNode(in cluster: MembershipState) -> Bool {
+        guard let own = cluster.members.first(where: { $0.address == address }) else { return false }
+        return cluster.members(of: own.group).count > 1
+            && cluster.members.contains { $0.requestID.hasPrefix(Self.tokenPrefix) }
+    }
+
+    /// Lets `raftoral standby` run the node that has joined in the place of a promoted one. Blocks.
+    package func saveAsPromoted(after end: ObjectHeader, to file: StandbyFile) throws(StorageError) {
+        var (record, writer) = (self, ByteWriter())
+        record.seal = end.next(.seal)
+        record.write(to: &writer)
+        try file.save(writer.bytes)
     }
 
     var isWellFormed: Bool {

@@ -23,7 +23,8 @@
     X(_CSELECT_OUT, raftoral_curl_writable) X(_SOCKET_TIMEOUT, raftoral_curl_no_socket) \
     X(OPT_ACCEPT_ENCODING, 10102) X(E_PEER_FAILED_VERIFICATION, 60) X(E_SSL_CACERT_BADFILE, 77) \
     X(OPT_CUSTOMREQUEST, 10036) X(OPT_UPLOAD, 46) X(OPT_INFILESIZE, 14) X(OPT_READFUNCTION, 20012) X(OPT_READDATA, 10009) \
-    X(OPT_SEEKFUNCTION, 20167) X(OPT_SEEKDATA, 10168)
+    X(OPT_SEEKFUNCTION, 20167) X(OPT_SEEKDATA, 10168) X(OPT_CONNECTTIMEOUT_MS, 156) X(OPT_FRESH_CONNECT, 74) \
+    X(OPT_MAXAGE_CONN, 288) X(INFO_PRIMARY_IP, 0x100020)
 #define DECLARE(name, value) k##name = value,
 enum { CONSTANTS(DECLARE) kINFO_CAPATH = 0x10003E };
 
@@ -170,7 +171,7 @@ static bool set_method(raftoral_curl_transfer *transfer, const char *method, con
 
 raftoral_curl_transfer *raftoral_curl_start(
     raftoral_curl_multi *multi, const char *method, const char *url, const char *header_lines, const void *body,
-    long body_byte_count, const char *addresses, const char *ca_file, bool uses_bundle, void *owner,
+    long body_byte_count, const char *addresses, raftoral_curl_caution caution, const char *ca_file, bool uses_bundle, void *owner,
     raftoral_curl_give give_body, raftoral_curl_take take_header, raftoral_curl_take take_body) {
     raftoral_curl_transfer *transfer = calloc(1, sizeof *transfer);
     if (!transfer) return NULL;
@@ -191,6 +192,8 @@ raftoral_curl_transfer *raftoral_curl_start(
         && SET(HTTPHEADER, transfer->headers) && set_method(transfer, method, body, body_byte_count)
         && SET(HEADERFUNCTION, take_header) && SET(HEADERDATA, owner)
         && SET(WRITEFUNCTION, take_body) && SET(WRITEDATA, owner) && SET(ERRORBUFFER, transfer->error)
+        && SET(CONNECTTIMEOUT_MS, caution.connect_milliseconds) && SET(FRESH_CONNECT, (long)(caution.idle_seconds == 0))
+        && SET(MAXAGE_CONN, caution.idle_seconds ? caution.idle_seconds : 1L)
         && SET(PRIVATE, transfer) && SET(ACCEPT_ENCODING, "identity");
     if (is_set && curl.multi_add_handle(multi, easy) == 0) return transfer;
     raftoral_curl_free(multi, transfer);
@@ -210,6 +213,11 @@ long raftoral_curl_status(raftoral_curl_transfer *transfer) {
     long status = 0;
     curl.easy_getinfo(transfer->easy, kINFO_RESPONSE_CODE, &status);
     return status;
+}
+
+const char *raftoral_curl_peer(raftoral_curl_transfer *transfer) {
+    char *address = NULL;
+    return curl.easy_getinfo(transfer->easy, kINFO_PRIMARY_IP, &address) == 0 && address ? address : "";
 }
 
 void raftoral_curl_free(raftoral_curl_multi *multi, raftoral_curl_transfer *transfer) {

@@ -28,6 +28,13 @@ void raftoral_curl_act(raftoral_curl_multi *_Nonnull multi, int socket, int even
 /// The owner of a transfer that has ended; NULL when there is no further one.
 void *_Nullable raftoral_curl_next_ended(raftoral_curl_multi *_Nonnull multi);
 
+typedef struct {
+    /// For all addresses, of which libcurl gives the first one half. 0: libcurl's default.
+    long connect_milliseconds;
+    /// A connection that has been idle for longer is not used again. 0: none is.
+    long idle_seconds;
+} raftoral_curl_caution;
+
 /// Starts a request. Everything is copied. NULL: libcurl has refused an option, or has no memory.
 /// - `body`: of a POST. That of a PUT may be large, so it comes in pieces from `give_body`. Other methods have none.
 /// - `header_lines`: each ends with a NUL, and an empty one ends the list.
@@ -36,8 +43,8 @@ void *_Nullable raftoral_curl_next_ended(raftoral_curl_multi *_Nonnull multi);
 /// - `uses_bundle`: where the system has a folder of authorities and a bundle, which of the two counts.
 raftoral_curl_transfer *_Nullable raftoral_curl_start(
     raftoral_curl_multi *_Nonnull multi, const char *_Nonnull method, const char *_Nonnull url, const char *_Nonnull header_lines,
-    const void *_Nullable body, long body_byte_count, const char *_Nullable addresses, const char *_Nullable ca_file,
-    bool uses_bundle, void *_Nonnull owner, raftoral_curl_give _Nonnull give_body, raftoral_curl_take _Nonnull take_header,
+    const void *_Nullable body, long body_byte_count, const char *_Nullable addresses, raftoral_curl_caution caution,
+    const char *_Nullable ca_file, bool uses_bundle, void *_Nonnull owner, raftoral_curl_give _Nonnull give_body, raftoral_curl_take _Nonnull take_header,
     raftoral_curl_take _Nonnull take_body);
 /// Of a transfer that has ended: why it has failed, or NULL.
 const char *_Nullable raftoral_curl_failure(raftoral_curl_transfer *_Nonnull transfer);
@@ -45,5 +52,7 @@ const char *_Nullable raftoral_curl_failure(raftoral_curl_transfer *_Nonnull tra
 bool raftoral_curl_is_unverified(raftoral_curl_transfer *_Nonnull transfer);
 /// 0: none has arrived.
 long raftoral_curl_status(raftoral_curl_transfer *_Nonnull transfer);
+/// The address to which the transfer has connected, or an empty text.
+const char *_Nonnull raftoral_curl_peer(raftoral_curl_transfer *_Nonnull transfer);
 /// Also ends one that is under way. Not from within a callback.
 void raftoral_curl_free(raftoral_curl_multi *_Nonnull multi, raftoral_curl_transfer *_Nonnull transfer);

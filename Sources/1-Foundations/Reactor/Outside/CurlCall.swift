@@ -15,7 +15,8 @@ final class CurlCall {
     private let client: CurlClient
     private var completion: ((Outcome) -> Void)?
     private var timer: (any ScheduledTimer)?
-    private var resolution: NameResolution?
+    private let server: KnownServer
+    private var firstHost: String?
     private var transfer: OpaquePointer?
     private var response = OutsideResponse(status: 0)
     private var headerByteCount = 0
@@ -38,6 +39,7 @@ final class CurlCall {
         progressedAt = client.loop.clock.now
         self.request = request
         self.client = client
+        server = client.server(at: request.target.url.address)
         self.completion = completion
         usesBundle = client.bundleOrigins.contains(request.target.url.origin)
     }
@@ -46,19 +48,12 @@ final class CurlCall {
         let url = request.target.url
         fail(after: request.timeout, "no response within \(request.timeout / 1_000_000) ms")
         guard url.hostIsName else { return send(addresses: nil) }
-        do throws(ReactorError) {
-            resolution = try NameResolution(loop: client.loop, address: url.address, on: client.resolverThreads) {
-                [weak self] answer in
-                switch answer {
-                case .success(let found):
-                    let hosts = SocketAddress.interleaved(found).map(\.hostPort.host)
-                    let list = hosts.map { $0.contains(":") ? "[\($0)]" : $0 }.joined(separator: ",")
-                    self?.send(addresses: "+\(url.address):\(list)")
-                case .failure(let error): self?.fail(after: 0, "cannot resolve \(url.address.host): \(error.reason)")
-                }
-            }
-        } catch {
-            fail(after: 0, "cannot resolve \(url.address.host): \(error.reason)")
+        server.resolve(for: self) { [self] failure in
+            if let failure { return fail(after: 0, failure) }
+            firstHost = server.hosts.first
+            send(
+                addresses: "+\(url.address):"
+                    + server.hosts.map { $0.contains(":") ? "[\($0)]" : $0 }.joined(separator: ","))
         }
     }
 
@@ -77,9 +72,16 @@ final class CurlCall {
         timer?.cancel()
         bodyTimer.take()?.cancel()
         silenceTimer.take()?.cancel()
-        resolution?.cancel()
+        server.cancel(for: self)
+        if let outcome, let peer = transfer.map({ String(cString: raftoral_curl_peer($0)) }) {
+            if case .success = outcome {
+                server.didAnswer(at: peer)
+            } else {
+                server.didFail(at: peer.isEmpty ? firstHost : peer)
+            }
+        }
         if let transfer, let multi = client.multi { raftoral_curl_free(multi, transfer) }
-        (timer, resolution, transfer) = (nil, nil, nil)
+        (timer, transfer) = (nil, nil)
         client.remove(self)
         if let outcome { completion(outcome) }
     }
@@ -132,6 +134,9 @@ final class CurlCall {
         self.addresses = addresses
         transfer = raftoral_curl_start(
             multi, method.rawValue, request.target.url.text, headerLines, request.body, request.body.count, addresses,
+            .init(
+                connect_milliseconds: server.hosts.count > 1 ? KnownServer.outsideConnectMillisecondsMax : 0,
+                idle_seconds: server.idleSecondsMax),
             client.caFile, usesBundle, Unmanaged.passUnretained(self).toOpaque(),
             { bytes, offset, count, owner in
                 CurlCall.from(owner)?.give(UnsafeMutableRawBufferPointer(start: bytes, count: count), from: offset) ?? 0

@@ -27,6 +27,9 @@ package final class CurlClient: HTTPClient, LoopResource {
     /// Servers of which a node remembers that their authority is only in the system's bundle.
     static let bundleOriginCountMax = 1_000
 
+    /// Servers whose addresses a node remembers.
+    static let knownServerCountMax = 1_000
+
     let loop: EventLoop
     let caFile: String?
     let resolverThreads = WorkThreads(countMax: CurlClient.outsideResolverThreadCountMax)
@@ -34,6 +37,7 @@ package final class CurlClient: HTTPClient, LoopResource {
     private(set) var multi: OpaquePointer?
     /// The servers whose authority is only in the system's bundle.
     private(set) var bundleOrigins: Set<String> = []
+    private var servers: [HostPort: KnownServer] = [:]
     private var calls: [ObjectIdentifier: CurlCall] = [:]
     private var watches: [Int32: SocketWatch] = [:]
     private var timer: (any ScheduledTimer)?
@@ -95,6 +99,7 @@ package final class CurlClient: HTTPClient, LoopResource {
         for watch in watches.values { watch.close() }
         watches = [:]
         timer?.cancel()
+        for server in servers.values { server.close() }
         resolverThreads.abandon()
         loop.release(self)
     }
@@ -104,6 +109,14 @@ package final class CurlClient: HTTPClient, LoopResource {
     func didVerify(_ origin: String, withBundle: Bool) {
         if bundleOrigins.count >= Self.bundleOriginCountMax { bundleOrigins = [] }
         if withBundle { bundleOrigins.insert(origin) } else { bundleOrigins.remove(origin) }
+    }
+
+    func server(at address: HostPort) -> KnownServer {
+        if let known = servers[address] { return known }
+        if servers.count >= Self.knownServerCountMax { servers.remove(at: servers.startIndex) }
+        let server = KnownServer(address, on: loop, threads: resolverThreads)
+        servers[address] = server
+        return server
     }
 
     func remove(_ call: CurlCall) { calls[ObjectIdentifier(call)] = nil }

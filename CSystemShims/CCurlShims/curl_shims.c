@@ -54,11 +54,14 @@ struct message {
     X(void *, slist_append, (void *, const char *)) X(void, slist_free_all, (void *)) X(void *, multi_init, (void)) \
     X(int, multi_setopt, (void *, int, ...)) X(int, multi_add_handle, (void *, void *)) \
     X(int, multi_remove_handle, (void *, void *)) X(int, multi_socket_action, (void *, int, int, int *)) \
-    X(struct message *, multi_info_read, (void *, int *)) X(int, multi_cleanup, (void *))
+    X(struct message *, multi_info_read, (void *, int *)) X(int, multi_cleanup, (void *)) \
+    X(const char *, version, (void))
 #define POINTER(result, name, parameters) result(*name) parameters;
 static struct { FUNCTIONS(POINTER) } curl;
 
 static char load_failure[512];
+/// A `CAPATH` without authorities. From 8.21 on, NULL restores the built-in one. Before, only NULL lets libcurl cache the CA file.
+static const char *no_folder = "/dev/null";
 
 static void load(void) {
     // Never closed: libraries behind it register functions for the end of the process.
@@ -69,6 +72,9 @@ static void load(void) {
         snprintf(load_failure, sizeof load_failure, "%s", reason ? reason : "a function is missing");
     } else if (curl.global_init(k_GLOBAL_DEFAULT) != 0) {
         snprintf(load_failure, sizeof load_failure, "curl_global_init has failed");
+    } else {
+        int major, minor;
+        if (sscanf(curl.version(), "libcurl/%d.%d", &major, &minor) == 2 && major * 1000 + minor < 8021) no_folder = NULL;
     }
 }
 
@@ -137,7 +143,7 @@ static bool append(void **list, const char *line) {
 static bool set_authorities(void *easy, const char *ca_file, bool uses_bundle) {
     if (ca_file) {
         // A libcurl without folders of authorities refuses the option.
-        (void)SET(CAPATH, (char *)NULL);
+        (void)SET(CAPATH, no_folder);
         return SET(CAINFO, ca_file);
     }
     // Of the system's folder OpenSSL reads one certificate. Parsing the system's bundle takes tens of milliseconds, and libcurl

@@ -4,10 +4,14 @@ import RaftoralReactor
 
 package enum ObjectStores {
     /// Opens `s3://BUCKET/PREFIX` or a folder, without calling the store. It lives until the loop closes.
-    package static func open(_ location: String, on loop: EventLoop) throws(ObjectStoreError) -> any ObjectStore {
+    /// - Parameter awaitsCredentials: if they are lacking, calls fail until their file has them.
+    package static func open(_ location: String, on loop: EventLoop, awaitsCredentials: Bool = false)
+        throws(ObjectStoreError) -> any ObjectStore
+    {
         if location.lowercased().hasPrefix("s3://") {
             return try S3Store(
-                location.dropFirst(5), variables: ProcessInfo.processInfo.environment, on: loop, clock: loop.clock)
+                location.dropFirst(5), variables: ProcessInfo.processInfo.environment, on: loop, clock: loop.clock,
+                awaitsCredentials: awaitsCredentials)
         }
         // A mistyped URL must not become a folder on the disk whose loss the archive is to survive.
         let hasScheme = location.prefix { $0 != "/" }.contains(":") || location.lowercased().hasPrefix("s3//")

@@ -21,12 +21,13 @@ final class ArchiveSetup {
     {
         guard let configuration = node.archive else { return nil }
         // A deleted bucket or expired credentials must not cost a cluster its majority, one restart after the other.
-        let isMember = (try? disk.list(node.dataDirectory))?.contains("identity") ?? false
+        let isMember = node.hasData(on: disk)
         if let problem = configuration.problem { throw ArchiveError.refused(problem) }
         let keys = try ArchiveKeys(file: configuration.keyFile, acceptsPlain: configuration.isPlain, disk: FileDisk())
         return try await loop.hop { () -> Result<LoopOwned<ArchiveSetup>, ArchiveError> in
             do throws(ObjectStoreError) {
-                let setup = ArchiveSetup(try ObjectStores.open(configuration.location, on: loop), keys)
+                let setup = ArchiveSetup(
+                    try ObjectStores.open(configuration.location, on: loop, awaitsCredentials: isMember), keys)
                 setup.isProbed = configuration.isProbed
                 if !setup.isProbed, let failure = await setup.probe(on: loop), failure.kind != .unavailable {
                     guard isMember, failure.kind == .refused else { throw failure }
@@ -68,5 +69,12 @@ final class ArchiveSetup {
             }
         }
         return await failure.wait()
+    }
+}
+
+extension NodeConfiguration {
+    /// A node or a standby has run with these settings before, so what fails now is rather an outage than a mistake.
+    func hasData(on disk: any Disk) -> Bool {
+        (try? disk.list(dataDirectory))?.contains { ["identity", "state"].contains($0) } ?? false
     }
 }

@@ -6,7 +6,9 @@ import RaftoralReactor
 
 extension RaftoralCluster.NodeConfiguration {
     /// Calls no store, because one that is down must not keep the node from starting.
-    package func openColdStorage(on loop: EventLoop) throws(ArchiveError) -> [any ObjectStore] {
+    package func openColdStorage(on loop: EventLoop, awaitsCredentials: Bool = false) throws(ArchiveError)
+        -> [any ObjectStore]
+    {
         var stores: [any ObjectStore] = []
         for given in coldStorage {
             let location = given.hasPrefix("file:///") ? String(given.dropFirst("file://".count)) : given
@@ -20,7 +22,8 @@ extension RaftoralCluster.NodeConfiguration {
                     "--cold-storage lies within --archive, --data-dir or another --cold-storage: give it a place of its own"
                 )
             }
-            do { stores.append(try ObjectStores.open(location, on: loop)) } catch {
+            do { stores.append(try ObjectStores.open(location, on: loop, awaitsCredentials: awaitsCredentials)) } catch
+            {
                 throw .refused("Cannot use --cold-storage: \(error)")
             }
         }

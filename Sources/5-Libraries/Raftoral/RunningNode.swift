@@ -106,7 +106,11 @@ public final class RunningNode: WorkflowClient {
         try configuration.prepareOutsideCalls()
         let archive = try await ArchiveSetup.open(for: configuration, on: loop, disk: disk, logger: logger)
         let coldStores = try await loop.hop { () -> Result<LoopOwned<[any ObjectStore]>, any Error> in
-            Result { LoopOwned(try configuration.openColdStorage(on: loop), by: loop) }
+            Result {
+                LoopOwned(
+                    try configuration.openColdStorage(on: loop, awaitsCredentials: configuration.hasData(on: disk)),
+                    by: loop)
+            }
         }.get()
         let auditLog = try configuration.openAuditLog()
         var isStarted = false

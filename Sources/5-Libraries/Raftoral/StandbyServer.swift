@@ -35,7 +35,9 @@ package final class StandbyServer {
             metrics: MetricsRegistry(), log: logger)
         standby = try Standby(
             directory: configuration.dataDirectory, address: configuration.advertised(bound: configuration.address),
-            clusterID: clusterID, group: group, store: try ObjectStores.open(archive.location, on: loop),
+            clusterID: clusterID, group: group,
+            store: try ObjectStores.open(
+                archive.location, on: loop, awaitsCredentials: configuration.hasData(on: FileDisk())),
             keys: try ArchiveKeys(file: archive.keyFile, acceptsPlain: archive.isPlain, disk: FileDisk()),
             machines: Node.machines(limits: configuration.limits, skipping: configuration.skippedEntries) {
                 logger(.info, $0)
@@ -88,7 +90,7 @@ package final class StandbyServer {
             try configuration.prepareOutsideCalls()
             if configuration.auditLog != "-" { try configuration.openAuditLog()?.close() }
             // A store lives as long as the loop.
-            if !hasOpenedColdStorage { _ = try configuration.openColdStorage(on: loop) }
+            if !hasOpenedColdStorage { _ = try configuration.openColdStorage(on: loop, awaitsCredentials: true) }
             hasOpenedColdStorage = true
             guard let address = configuration.clientAddress else { return nil }
             do { try security.environment.network.listen(on: address) { $0.close() }.close() } catch {

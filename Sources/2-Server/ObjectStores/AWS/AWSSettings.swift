@@ -15,7 +15,8 @@ struct AWSSettings: Sendable {
     private let paths: String
 
     /// Reads the files, and so blocks.
-    init(_ all: [String: String]) throws(ObjectStoreError) {
+    /// - Parameter awaitsCredentials: the credentials file may be half written.
+    init(_ all: [String: String], awaitsCredentials: Bool = false) throws(ObjectStoreError) {
         let variables = all.filter { !$0.value.isEmpty }
         var paths: [String] = []
         func file(_ variable: String, _ usual: String) throws(ObjectStoreError) -> ProfileFile {
@@ -26,12 +27,15 @@ struct AWSSettings: Sendable {
             guard let text = try Self.text(path, unless: absences) else { return ProfileFile() }
             return try ProfileFile(text, path: path)
         }
-        let credentials = try file("AWS_SHARED_CREDENTIALS_FILE", "credentials").sections
+        var credentials: [String: [String: String]] = [:]
+        do { credentials = try file("AWS_SHARED_CREDENTIALS_FILE", "credentials").sections } catch {
+            if !awaitsCredentials { throw error }
+        }
         let config = try file("AWS_CONFIG_FILE", "config").sections
         let name = variables["AWS_PROFILE"] ?? variables["AWS_DEFAULT_PROFILE"] ?? "default"
         var configured = config["profile " + name] ?? (name == "default" ? config[name] : nil)
         self.paths = paths.joined(separator: " or ")
-        guard name == "default" || configured != nil || credentials[name] != nil else {
+        guard awaitsCredentials || name == "default" || configured != nil || credentials[name] != nil else {
             throw ObjectStoreError(.refused, "the profile \(name.quoted) is not in \(self.paths): correct AWS_PROFILE")
         }
         // A token belongs to the key in its own file.

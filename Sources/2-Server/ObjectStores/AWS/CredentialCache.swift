@@ -20,9 +20,9 @@ final class CredentialCache {
     /// A renewal is under way while this is not empty.
     private var waiters: [(Outcome) -> Void] = []
 
-    /// Reads files, so that missing credentials are reported at the start.
-    init(_ settings: AWSSettings, client: AWSClient, clock: any Clock) throws(ObjectStoreError) {
-        let identity = try settings.identity()
+    /// Reads files.
+    init(_ settings: AWSSettings, client: AWSClient, clock: any Clock) {
+        let identity = try? settings.identity()
         (variables, self.client, self.clock) = (settings.variables, client, clock)
         files = DetachedWork(on: client.loop, threadCountMax: 1)
         if case .key(let key) = identity { hold(key) }

@@ -16,13 +16,16 @@ final class S3Store: ObjectStore {
     var location: String { place.text }
 
     /// - Parameter path: what follows `s3://`.
-    init(_ path: Substring, variables: [String: String], on loop: EventLoop, clock: any Clock) throws(ObjectStoreError)
-    {
-        let settings = try AWSSettings(variables)
+    init(
+        _ path: Substring, variables: [String: String], on loop: EventLoop, clock: any Clock,
+        awaitsCredentials: Bool = false
+    ) throws(ObjectStoreError) {
+        let settings = try AWSSettings(variables, awaitsCredentials: awaitsCredentials)
         self.clock = clock
         place = try S3Location(path, settings: settings)
         client = try AWSClient(on: loop, caBundle: settings.caBundle)
-        credentials = try CredentialCache(settings, client: client, clock: clock)
+        if !awaitsCredentials { _ = try settings.identity() }
+        credentials = CredentialCache(settings, client: client, clock: clock)
     }
 
     func create(_ name: String, _ content: [UInt8], completion: @escaping Completion<Bool>) {

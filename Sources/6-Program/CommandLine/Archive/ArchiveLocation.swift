@@ -25,8 +25,10 @@ struct ArchiveLocation: ArgumentGroup {
         throw UsageError("Give --archive-key-file FILE, or --archive-plain if the archive is not encrypted.")
     }
 
-    func store(on loop: EventLoop) throws(ArchiveError) -> any ObjectStore {
-        do { return try ObjectStores.open(archive, on: loop) } catch { throw .store(error) }
+    func store(on loop: EventLoop, awaitsCredentials: Bool = false) throws(ArchiveError) -> any ObjectStore {
+        do { return try ObjectStores.open(archive, on: loop, awaitsCredentials: awaitsCredentials) } catch {
+            throw .store(error)
+        }
     }
 
     func keys() throws(ArchiveError) -> ArchiveKeys {

@@ -28,7 +28,9 @@ final class Takeover {
             to: loop.environment(disk: FileDisk(), randomSeed: .random(in: .min ... .max)))
         (self.command, self.environment, progress) = (command, environment, ArchiveProgress(clock: loop.clock))
         wait = PromotionWait(clock: loop.clock, timeoutSeconds: command.timeout, progress: progress)
-        (store, keys) = (try command.location.store(on: loop), try command.location.keys())
+        (store, keys) = (
+            try command.location.store(on: loop, awaitsCredentials: command.withoutArchive), try command.location.keys()
+        )
         candidates =
             try command.dataDir.map { [try Candidate(directory: $0, environment)] }
             ?? (command.members?.addresses ?? []).map { Candidate($0, environment) }

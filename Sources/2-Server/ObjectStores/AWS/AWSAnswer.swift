@@ -15,6 +15,7 @@ struct AWSAnswer: Sendable {
     let status: Int
     let body: [UInt8]
     let isCut: Bool
+    let hasETag: Bool
     /// Empty unless the body is an error of AWS.
     let code: String
     private let message: String
@@ -22,7 +23,12 @@ struct AWSAnswer: Sendable {
 
     init(_ response: OutsideResponse) {
         (status, body, isCut) = (response.status, response.body, response.isCut)
-        let error = status >= 300 && body.count <= AWSClient.storeAnswerByteCountMax ? XMLAnswer(body) : nil
+        hasETag = response.fields.contains { $0.name == "etag" }
+        // "Error Responses" of the S3 API: an error may follow the status 200.
+        let mayBeError =
+            status >= 300
+            || body.drop { $0 <= 0x20 }.first == UInt8(ascii: "<") && body.prefix(200).contains("<Error".utf8)
+        let error = mayBeError && body.count <= AWSClient.storeAnswerByteCountMax ? XMLAnswer(body) : nil
         func field(_ name: String) -> String? { error?["/Error/" + name] ?? error?["/ErrorResponse/Error/" + name] }
         (code, message) = (field("Code") ?? "", field("Message") ?? "")
         bucketRegion = response.fields.first { $0.name == "x-amz-bucket-region" }?.value ?? field("Region")
@@ -31,11 +37,13 @@ struct AWSAnswer: Sendable {
     /// Any other 404 may come from a missing bucket or from a proxy, and must not pass for the end of the log.
     var isMissingObject: Bool { status == 404 && code == "NoSuchKey" }
 
+    var isSuccess: Bool { status == 200 && code.isEmpty }
+
     var blamesCredentials: Bool { Self.credentialCodes.contains(code) }
 
     /// A 409 tells of a concurrent operation, which may still fail, so the name need not be taken. See `If-None-Match` of PutObject.
     var kind: ObjectStoreError.Kind {
-        (status >= 500 && status != 501) || [408, 409, 429].contains(status) || Self.passingCodes.contains(code)
+        (status >= 500 && status != 501) || [200, 408, 409, 429].contains(status) || Self.passingCodes.contains(code)
             ? .unavailable : .refused
     }
 

@@ -19,7 +19,7 @@ struct WebIdentity: Sendable {
             .post, endpoint, fields: [("content-type", "application/x-www-form-urlencoded")], body: Array(form.utf8))
         guard answer.status == 200, let grant = Self.grant(in: answer.body) else {
             throw ObjectStoreError(
-                answer.kind,
+                answer.isSuccess ? .refused : answer.kind,
                 "STS at \(endpoint.origin) gave no credentials for \(role.quoted): \(answer.summary). "
                     + "Check the web identity token and the trust policy of the role")
         }

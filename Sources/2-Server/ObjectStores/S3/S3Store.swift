@@ -38,7 +38,12 @@ final class S3Store: ObjectStore {
             let answer = try await send(.put, place.url(of: name), fields: fields, body: content, hash: hash)
             // libcurl repeats a request whose reused connection has closed, so this call may itself have taken the name.
             if answer.status == 412 { return false }
-            guard answer.status == 200 else { throw answer.failure(region: place.region, permission: "s3:PutObject") }
+            guard answer.isSuccess else { throw answer.failure(region: place.region, permission: "s3:PutObject") }
+            guard answer.hasETag else {
+                throw ObjectStoreError(
+                    .unavailable,
+                    "the answer has no ETag, so the object may not be stored. Check the store, and any proxy before it")
+            }
             return true
         }
     }
@@ -48,7 +53,7 @@ final class S3Store: ObjectStore {
             let answer = try await send(.get, place.url(of: name), byteCountMax: byteCountMax)
             if answer.isMissingObject { return nil }
             // Without the permission to list, S3 answers 403 for a missing object. See "Permissions" of GetObject.
-            guard answer.status == 200 else {
+            guard answer.isSuccess else {
                 throw answer.failure(region: place.region, permission: "s3:GetObject and s3:ListBucket")
             }
             guard !answer.isCut, answer.body.count <= byteCountMax else {
@@ -73,7 +78,7 @@ final class S3Store: ObjectStore {
     func delete(_ name: String, completion: @escaping Completion<Void>) {
         start("delete", name, completion) { [self] () async throws(ObjectStoreError) in
             let answer = try await send(.delete, place.url(of: name))
-            guard answer.status == 204 || answer.status == 200 || answer.isMissingObject else {
+            guard answer.status == 204 || answer.isSuccess || answer.isMissingObject else {
                 throw answer.failure(region: place.region, permission: "s3:DeleteObject")
             }
         }
@@ -87,7 +92,7 @@ final class S3Store: ObjectStore {
         let deadline = clock.now + .milliseconds(AWSClient.storeRequestMillisecondsMax)
         for _ in 0..<Self.objectListPageCountMax where clock.now < deadline {
             let answer = try await send(.get, place.url(query: query), byteCountMax: Self.objectListByteCountMax)
-            guard answer.status == 200 else { throw answer.failure(region: place.region, permission: "s3:ListBucket") }
+            guard answer.isSuccess else { throw answer.failure(region: place.region, permission: "s3:ListBucket") }
             let page = try await client.offLoop { [last] () throws(ObjectStoreError) in
                 try ListPage(answer.body, prefix: prefix, after: last)
             }

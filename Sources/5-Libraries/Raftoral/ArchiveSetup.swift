@@ -28,6 +28,13 @@ final class ArchiveSetup {
             do throws(ObjectStoreError) {
                 let setup = ArchiveSetup(
                     try ObjectStores.open(configuration.location, on: loop, awaitsCredentials: isMember), keys)
+                if configuration.location.lowercased().hasPrefix("s3://"),
+                    configuration.location.dropFirst(5).contains("//")
+                {
+                    logger(
+                        .warning, "--archive has a double slash, which counts as one",
+                        ["location": "\(setup.store.location)"])
+                }
                 setup.isProbed = configuration.isProbed
                 if !setup.isProbed, let failure = await setup.probe(on: loop), failure.kind != .unavailable {
                     guard isMember, failure.kind == .refused else { throw failure }

@@ -104,10 +104,14 @@ struct AWSSettings: Sendable {
         }
     }
 
+    private static let partitionDomains = [
+        "cn-": "amazonaws.com.cn", "eusc-": "amazonaws.eu", "us-iso-": "c2s.ic.gov", "us-isob-": "sc2s.sgov.gov",
+        "us-isof-": "csp.hci.ic.gov", "eu-isoe-": "cloud.adc-e.uk",
+    ]
+
     private func amazonEndpoint(of service: String) throws(ObjectStoreError) -> String {
         let region = try region()
-        let domain =
-            region.hasPrefix("cn-") ? "amazonaws.com.cn" : region.hasPrefix("eusc-") ? "amazonaws.eu" : "amazonaws.com"
+        let domain = Self.partitionDomains.first { region.hasPrefix($0.key) }?.value ?? "amazonaws.com"
         // In GovCloud the ordinary endpoint of STS is the one for FIPS.
         let fips = isOn("use_fips_endpoint") && !(service == "sts" && region.hasPrefix("us-gov-")) ? "-fips" : ""
         let stack = service == "s3" && isOn("use_dualstack_endpoint") ? ".dualstack" : ""

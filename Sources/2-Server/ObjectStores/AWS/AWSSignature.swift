@@ -7,6 +7,10 @@ struct AWSCredentials: Equatable, Sendable {
     let secret: String
     let token: String?
 
+    /// The ids of Google's HMAC keys begin so. Its store ignores `If-None-Match` in a write, and takes its own condition only in a
+    /// request without any `x-amz-` header. See "Signatures" and "Request preconditions" of Cloud Storage.
+    var isOfGoogle: Bool { id.hasPrefix("GOOG") }
+
     /// Fails unless the id and the token fit into a header.
     init?(id: String, secret: String, token: String?) {
         guard !id.isEmpty, (id + (token ?? "")).utf8.allSatisfy({ (0x21..<0x7F).contains($0) }) else { return nil }
@@ -25,20 +29,22 @@ struct AWSSignature {
     /// path is escaped exactly once, and its query comes from `query`.
     func sign(_ method: String, _ url: OutsideURL, fields: HTTPFields, bodyHash: String) -> HTTPFields {
         let time = CivilDate.text(seconds: seconds).filter { $0 != "-" && $0 != ":" }
-        var fields = fields + [("x-amz-content-sha256", bodyHash), ("x-amz-date", time)]
+        let (scheme, vendor, service) =
+            credentials.isOfGoogle ? ("GOOG4", "x-goog", "storage") : ("AWS4", "x-amz", "s3")
+        var fields = fields + [("\(vendor)-content-sha256", bodyHash), ("\(vendor)-date", time)]
         if let token = credentials.token { fields.append(("x-amz-security-token", token)) }
         let signed = (fields + [("host", url.authority)]).sorted { $0.name < $1.name }
         let names = signed.map(\.name).joined(separator: ";")
         let request = [
             method, url.path, url.query, signed.map { "\($0.name):\($0.value)\n" }.joined(), names, bodyHash,
         ]
-        let scopeParts = [String(time.prefix(8)), region, "s3", "aws4_request"]
+        let scopeParts = [String(time.prefix(8)), region, service, scheme.lowercased() + "_request"]
         let scope = scopeParts.joined(separator: "/")
-        let text = "AWS4-HMAC-SHA256\n\(time)\n\(scope)\n" + Self.hash(Array(request.joined(separator: "\n").utf8))
-        let key = scopeParts.reduce(Array("AWS4\(credentials.secret)".utf8), Self.hmac)
+        let text = "\(scheme)-HMAC-SHA256\n\(time)\n\(scope)\n" + Self.hash(Array(request.joined(separator: "\n").utf8))
+        let key = scopeParts.reduce(Array("\(scheme)\(credentials.secret)".utf8), Self.hmac)
         let signature = Self.hexadecimal(Self.hmac(key, text))
         let value =
-            "AWS4-HMAC-SHA256 Credential=\(credentials.id)/\(scope), SignedHeaders=\(names), Signature=\(signature)"
+            "\(scheme)-HMAC-SHA256 Credential=\(credentials.id)/\(scope), SignedHeaders=\(names), Signature=\(signature)"
         return fields + [("authorization", value)]
     }
 
@@ -57,6 +63,13 @@ struct AWSSignature {
             return nil
         }
         EVP_EncodeBlock(&text, digest, 16)
+        return String(decoding: text.dropLast(), as: UTF8.self)
+    }
+
+    /// The checksum that Object Lock takes instead.
+    static func base64SHA256(_ bytes: [UInt8]) -> String {
+        var text = [UInt8](repeating: 0, count: 45)
+        EVP_EncodeBlock(&text, Digest.sha256(bytes), 32)
         return String(decoding: text.dropLast(), as: UTF8.self)
     }
 

@@ -39,6 +39,14 @@ struct S3Location {
         let rest = endpoint.authority + endpoint.path.dropLast(endpoint.path.hasSuffix("/") ? 1 : 0)
         let isInHost = try Self.isInHost(bucket, settings) && endpoint.hostIsName
         base = (endpoint.usesTLS ? "https://" : "http://") + (isInHost ? "\(bucket).\(rest)" : "\(rest)/\(bucket)")
+        // A list has the escaped prefix twice.
+        let longest = prefix + String(repeating: "x", count: 1_024 - Self.bucketPrefixByteCountMax)
+        guard (try? url(query: ["prefix": prefix, "start-after": longest])) != nil || (try? url(query: [:])) == nil
+        else {
+            throw ObjectStoreError(
+                .refused,
+                "the prefix in s3://\(bucket) is too long for a URL once it is escaped: choose a shorter one, in ASCII")
+        }
     }
 
     private static func isInHost(_ bucket: String, _ settings: AWSSettings) throws(ObjectStoreError) -> Bool {

@@ -8,6 +8,9 @@ final class S3Store: ObjectStore {
     /// The pages that S3 may take for one list of up to 1,000 objects.
     static let objectListPageCountMax = 1_000
 
+    /// R2 and Cloud Storage take one write a second to a name, and may check that before the condition.
+    private static let sameNameMilliseconds: UInt64 = 1_100
+
     private let place: S3Location
     private let client: AWSClient
     private let clock: any Clock
@@ -33,9 +36,24 @@ final class S3Store: ObjectStore {
             let (hash, md5) = try await client.offLoop {
                 (AWSSignature.hash(content), AWSSignature.contentMD5(content))
             }
-            var fields: HTTPFields = [("if-none-match", "*"), ("content-type", "application/octet-stream")]
-            if let md5 { fields.append(("content-md5", md5)) }
-            let answer = try await send(.put, place.url(of: name), fields: fields, body: content, hash: hash)
+            let isGoogle = try await credentials.current().isOfGoogle
+            var fields: HTTPFields = [
+                isGoogle ? ("x-goog-if-generation-match", "0") : ("if-none-match", "*"),
+                ("content-type", "application/octet-stream"),
+            ]
+            if let md5 {
+                fields.append(("content-md5", md5))
+            } else if !isGoogle {
+                fields.append(
+                    ("x-amz-checksum-sha256", try await client.offLoop { AWSSignature.base64SHA256(content) }))
+            }
+            var answer = try await send(.put, place.url(of: name), fields: fields, body: content, hash: hash)
+            if answer.status == 429 {
+                await completed { done in
+                    _ = client.loop.clock.schedule(after: .milliseconds(Self.sameNameMilliseconds)) { done(()) }
+                }
+                answer = try await send(.put, place.url(of: name), fields: fields, body: content, hash: hash)
+            }
             // libcurl repeats a request whose reused connection has closed, so this call may itself have taken the name.
             if answer.status == 412 { return false }
             guard answer.isSuccess else { throw answer.failure(region: place.region, permission: "s3:PutObject") }

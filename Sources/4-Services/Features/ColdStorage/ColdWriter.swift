@@ -22,6 +22,7 @@ final class ColdWriter {
     private let machine: EngineMachine
     private var numbers: [Namespace.Number] = []
     private var turns: [Namespace.Number: (at: Nanoseconds, hasMore: Bool, failure: String?)] = [:]
+    private var isShared = false
     private var isExporting = false
     /// It is nil during a check.
     private var checkAt: Nanoseconds? = 0
@@ -55,6 +56,7 @@ final class ColdWriter {
             checkAt = now + .milliseconds(Self.coldRetryMilliseconds)
             failedCheck = failure.map { (record.number, $0) }
             if failure == nil { checkCount += 1 }
+            if failure == nil, mayBeUnshared { meetOthers(at: cold) }
         }
     }
 
@@ -64,6 +66,24 @@ final class ColdWriter {
         return namespace.exportsRuns && now >= turn?.at ?? 0
             && namespace.exportLag(at: group.milliseconds) > (turn?.hasMore == true ? 0 : delay)
             && namespace.record.coldStorage?.location == ColdStores.uri(store.location)
+    }
+
+    /// A folder on this node's own disk would get the only copy of the runs.
+    private var mayBeUnshared: Bool {
+        !isShared && !store.location.hasPrefix("s3://") && group.members.count > 1
+            && group.protocolLevel >= Version.guaranteesLevel
+    }
+
+    /// Each node leaves its id beside the marker, and looks for another one.
+    private func meetOthers(at cold: ColdStorage) {
+        let folder = cold.marker + "-nodes/"
+        let own = folder + "\(group.node.id)"
+        store.create(own, []) { [self] created in
+            guard case .success = created else { return }
+            store.list(folder, after: "", countMax: 2) { [self] in
+                isShared = (try? $0.get().contains { $0 != own }) == true
+            }
+        }
     }
 
     private func exportNext() {
@@ -80,6 +100,12 @@ final class ColdWriter {
         let limit = namespace.exportLimit(at: engine.newestMilliseconds)
         store.check(cold) { [self] failure in
             guard failure == nil, leads else { return end(record, failure) }
+            if mayBeUnshared {
+                return end(
+                    record,
+                    "no other node has been seen in \(store.location), so the runs stay: all nodes must share that folder"
+                )
+            }
             group.readStore(after: index, until: Cancellation(tenant: record.number)) { database throws(StorageError) in
                 try ColdPage(of: record, cold, before: limit, in: database)
             } completion: { [self] result in

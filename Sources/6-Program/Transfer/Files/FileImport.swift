@@ -60,6 +60,11 @@ package final class FileImport {
                 .setting,
                 "the cluster lacks the namespace: create it with 'raftoral namespace create \(target.namespace)'")
         }
+        if supply.manifest == nil, selection.workflowID.isEmpty {
+            report.warn(
+                "Only runs are imported: no schedules, limits, search attributes or other settings. For those, restore the backup as a drill, and import an export of that cluster."
+            )
+        }
         if let manifest, manifest.isMove {
             moveSuffix = " (move \(manifest.id))"
             children = try AwaitedChildren()

@@ -58,7 +58,7 @@ def test_the_drill_writes_no_seal_starts_no_schedule_and_calls_no_url(site, tmp_
 
     address, before, call_count = f"127.0.0.1:{free_port()}", objects(), len(site.server.seen)
     page = (REPOSITORY / "docs/operating/disaster-recovery.md").read_text().replace("127.0.0.1:5999", address)
-    begin, end = re.findall(r"^```bash\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
+    begin, _, end = re.findall(r"^```bash\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
     shell = subprocess.Popen(
         ["bash", "-ec", f"{begin}read\n{end}"], cwd=tmp_path, env=site.environment, start_new_session=True,
         stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
@@ -66,7 +66,7 @@ def test_the_drill_writes_no_seal_starts_no_schedule_and_calls_no_url(site, tmp_
     try:
         wait_for("the node runs", lambda: "Press Ctrl+C" in output.text or shell.poll() is not None)
         assert shell.poll() is None, output.finish()
-        with contextlib.closing(sqlite3.connect(f"file:{tmp_path}/drill.sqlite?immutable=1", uri=True)) as backup:
+        with contextlib.closing(sqlite3.connect(f"file:{tmp_path}/drill/backup?immutable=1", uri=True)) as backup:
             [(archived_count,)] = backup.execute("SELECT count(*) FROM executions WHERE type = 'billing'")
         with grpc.insecure_channel(address) as channel:
             player = Player(channel, "order-7")

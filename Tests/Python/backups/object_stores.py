@@ -197,7 +197,7 @@ class _Relay(http.server.BaseHTTPRequestHandler):
             _, bucket, key = urllib.parse.unquote(self.path).split("/", 2)
             proxy.store.s3.put_object(Bucket=bucket, Key=key, Body=body)
             status, content = 200, b""
-        return self.wfile.write(b"HTTP/1.1 %d Relayed\r\nContent-Length: %d\r\n\r\n%b" % (status, len(content), content))
+        return self.wfile.write(b"HTTP/1.1 %d Relayed\r\nETag: 1\r\nContent-Length: %d\r\n\r\n%b" % (status, len(content), content))
 
     do_GET = do_PUT = do_POST = do_DELETE = relay
 

@@ -40,6 +40,10 @@ final class Script {
         case "sleep":
             now += milliseconds(subject) ?? 0
             return ["now \(seconds(now))"]
+        case "rewind":
+            index += 1
+            engine.rewind(to: LogIndex(index))
+            return ["at entry \(index)"]
         case "answer":
             let isOut = try state(subject).workflowTask?.startedIndex ?? 0 > 0
             if !isOut { _ = try apply("start_workflow_task", [terms[0]], isQuiet: true) }

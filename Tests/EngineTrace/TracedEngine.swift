@@ -70,6 +70,8 @@ package final class TracedEngine {
         return outcome(result, effects)
     }
 
+    func rewind(to index: LogIndex) { machine.rewind(to: index, isLossless: false) }
+
     /// Applies the entry without looking at what comes of it.
     func replay(_ entry: Entry) {
         switch entry {

@@ -62,6 +62,15 @@ final class S3StoreTests: StoreTestCase {
         XCTAssertLessThan(Date(), deadline, text, line: line)
     }
 
+    func testIsolatedPartitionsHaveTheirDomainsAndAPrefixMustFitIntoAURL() throws {
+        let settings = try AWSSettings(["HOME": folder, "AWS_REGION": "us-isob-east-1"])
+        XCTAssertEqual(try settings.endpoint(of: "s3").authority, "s3.us-isob-east-1.sc2s.sgov.gov")
+        assertFails(
+            try S3Location("box/\(String(repeating: "ä", count: 375))", settings: settings), .refused,
+            "too long for a URL")
+        XCTAssertEqual(AWSSignature.base64SHA256([]), "47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=")
+    }
+
     func testOnlyA412MeansThatTheNameIsTaken() throws {
         let store = try open()
         func create(_ status: Int, _ body: String) throws -> Bool {
@@ -83,7 +92,10 @@ final class S3StoreTests: StoreTestCase {
             try create(400, error("AuthorizationHeaderMalformed", "<Region>north</Region>")), .refused,
             "'north', not us-east-1")
         assertFails(try create(307, ""), .refused, "Redirects are not followed")
-        XCTAssertEqual(server.requests.count, 11)
+        assertFails(try create(200, error("InternalError")), .unavailable, "status 200, 'InternalError")
+        XCTAssertEqual(server.requests.count, 12)
+        server.sendsETag = false
+        assertFails(try create(200, ""), .unavailable, "no ETag")
     }
 
     func testALargeBodyIsSentAgainInFullWhenAReusedConnectionCloses() throws {
@@ -200,6 +212,7 @@ private final class ScriptedServer {
 
     var answers: [(Int, String)] = []
     var grant = (500, "")
+    var sendsETag = true
     var requests: [String] = []
 
     func accept(_ connection: any Connection) { connection.handler = Reader(self, connection) }
@@ -231,7 +244,10 @@ private final class ScriptedServer {
                 ? server.grant : server.answers.isEmpty ? (200, "") : server.answers.removeFirst()
             if status == closing { connection.close() }
             if status > silence {
-                write("HTTP/1.1 \(status) So\r\nLocation: /other\r\nContent-Length: \(body.utf8.count)\r\n\r\n\(body)")
+                let tag = server.sendsETag ? "ETag: 1\r\n" : ""
+                write(
+                    "HTTP/1.1 \(status) So\r\nLocation: /other\r\n\(tag)Content-Length: \(body.utf8.count)\r\n\r\n\(body)"
+                )
             }
         }
 

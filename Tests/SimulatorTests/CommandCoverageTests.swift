@@ -64,6 +64,26 @@ final class CommandCoverageTests: XCTestCase {
             5 4100 revive a
             """)
         _ = run(losses, "losses")
+        var move = SimulationOptions(seed: 1)
+        move.plan = try Plan(
+            """
+            nodes 1 shards 1 archive false
+            1 0 start a plain refuse idle
+            2 500 moveAndUndo a 10 once
+            3 3000 signal a current idle
+            """)
+        _ = run(move, "move")
+        var doubts = SimulationOptions(seed: 1)
+        doubts.plan = try Plan(
+            """
+            nodes 1 shards 1 archive false
+            1 0 start a plain refuse steps
+            2 100 backUp
+            3 600 freezeWorkers 3000
+            4 600 restore plain
+            5 1000 decideLost retrying
+            """)
+        _ = run(doubts, "doubts")
         var removal = SimulationOptions(seed: 1)
         removal.plan = try Plan(
             """

@@ -33,6 +33,7 @@ final class Failover {
     private var waitingRuns: [RunID] = []
     /// The disks of the first node at the beginning, and of the first standby at its promotion.
     private var firstDisk = FaultDisk()
+    private var areLeasesOver = false
     private var promotedDisk: FaultDisk?
     private var promotedState: ExecutionMachine?
 
@@ -167,8 +168,10 @@ final class Failover {
         if new.members.isEmpty { startStandbys() }
         let proof: Promotion.Proof = setup.isPlanned ? .stopEntries(stopGroups()) : .archivedBound
         guard old.checker.violation == nil else { return }
+        if case .stopEntries(let indexes) = proof { areLeasesOver = isConfirmed(by: indexes.keys.sorted()) }
         for team in setup.teams {
-            standbys.promote(team.map { reports[$0] }, team: team, proof, log: old.operators.log)
+            standbys.promote(
+                team.map { reports[$0] }, team: team, proof, areLeasesOver: areLeasesOver, log: old.operators.log)
         }
         wait(for: "a promotion", rule: Self.promotionRule) { promotedDisk != nil }
         guard old.checker.violation == nil, let promotedDisk else { return }
@@ -188,6 +191,13 @@ final class Failover {
         if setup.isPlanned { old.successor = new }
     }
 
+    private func isConfirmed(by groups: [GroupID]) -> Bool {
+        old.pass(.milliseconds(old.random.draw(0...1_500)))
+        return groups.allSatisfy {
+            ask(old, StopClusterRequest(clusterID: standbys.clusterID, groupID: $0))?.unconfirmedNodeIDs == []
+        }
+    }
+
     private func stopGroups() -> [GroupID: LogIndex] {
         if let groups { return groups.stopAll(standbys.clusterID) }
         return [.firstWorkflows: ask(old, StopClusterRequest(clusterID: standbys.clusterID))?.index ?? 0]
@@ -202,7 +212,8 @@ final class Failover {
         let areAllBounded = groups?.sealedGroups.allSatisfy {
             chain(of: $0).lastIndex == 0 || chain(of: $0).seal?.boundMilliseconds != nil
         }
-        if fence.fencedAt == nil, isBounded, areAllBounded != false { fence.fencedAt = old.world.now }
+        let isFenced = isBounded && areAllBounded != false || areLeasesOver && archive.boundMillisecondsMax != nil
+        if fence.fencedAt == nil, isFenced { fence.fencedAt = old.world.now }
         guard promotedDisk == nil, member.joinedGroup == nil else { return }
         member.log.record("is promoted")
         promotedDisk = member.disk.copy()

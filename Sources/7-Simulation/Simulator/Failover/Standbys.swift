@@ -54,7 +54,9 @@ final class Standbys {
 
     /// Tries until the chain has a seal. If the archive shows no bound, the operator claims that the old cluster is down.
     /// - Parameter team: with several groups, the places of the standbys that are named for each further group.
-    func promote(_ reports: [StandbyReport], team: [Int], _ proof: Promotion.Proof, log: EventLog) {
+    func promote(
+        _ reports: [StandbyReport], team: [Int], _ proof: Promotion.Proof, areLeasesOver: Bool = false, log: EventLog
+    ) {
         let loop = SimulatedLoop(world: simulation.world, host: "promoter\(operators.count + 1)")
         let store = SimulatedBucket.Client(archive.bucket, on: loop)
         operators.append((loop, store))
@@ -68,6 +70,7 @@ final class Standbys {
                     let further = try await furtherReports(team, in: chain, proof)
                     var promotion = Promotion(chain: chain, standbys: reports + further, environment: environment)
                     promotion.choice = .common
+                    promotion.areLeasesOver = areLeasesOver
                     let seal = try await promotion.seal(proof)
                     log.record(
                         "\(loop.host) finds the seal after \(seal.last), with a wait of \(seal.fenceMilliseconds) ms")

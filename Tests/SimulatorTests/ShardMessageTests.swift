@@ -51,6 +51,27 @@ final class ShardMessageTests: ClusterOfShards {
         try XCTUnwrap(leader(of: group).node).workflows.group.appliedIndex
     }
 
+    func test_aRepairRevivesAChildWhoseStartWasAnsweredAfterTheEndOfItsParent() throws {
+        let groups = try spread()
+        let (parent, part) = try (id("p", ownedBy: groups[0]), id("c", ownedBy: groups[1]))
+        try start(parent)
+        let (task, lost) = try (pollTask(), leader(of: groups[1]))
+        lost.end()
+        try complete(task, [child(part)])
+        try call(
+            Temporal.TerminateWorkflowExecutionRequest(
+                namespace: namespace, workflowExecution: .init(workflowID: parent)))
+        try restart(lost)
+        letTimePass(.seconds(10))
+        XCTAssertEqual(try describe(part).workflowExecutionInfo?.status, .terminated)
+
+        try call(RepairRunRequest(namespace: namespace, workflowID: parent, allowsRepeats: true, requestID: "once"))
+        letTimePass(.seconds(2))
+        try complete(pollTask(queue: part), [done])
+        letTimePass(.seconds(2))
+        XCTAssertEqual(try count(.childWorkflowExecutionCompleted, in: parent), 1)
+    }
+
     func test_aGroupThatIsDownHoldsUpOnlyItsOwnMessagesAndCostsNoEntries() throws {
         let groups = try spread(groupCount: 3)
         let (sender, near, far) = try (id("a", ownedBy: groups[1]), id("b", ownedBy: 1), id("c", ownedBy: groups[2]))

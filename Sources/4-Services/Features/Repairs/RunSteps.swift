@@ -76,6 +76,9 @@ struct RunSteps {
         }
         // These wait for the end of a workflow task.
         for event in run.state.bufferedEvents { timeline.read(event, run.history.nextEventID, nil) }
+        for case .childWorkflowExecutionStartedEventAttributes(let start) in run.outbox.lateAnswers {
+            change(start.initiatedEventID) { $0.child = start.workflowExecution }
+        }
         readAttempts(of: run)
     }
 

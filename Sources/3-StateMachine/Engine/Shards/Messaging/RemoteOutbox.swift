@@ -88,7 +88,9 @@ extension OutboxPart {
     // MARK: - Resets
 
     /// The answers that have come after the end of the run.
-    var lateAnswers: [EventAttributes] { run.isRunning ? [] : run.state.bufferedEvents.compactMap(\.attributes) }
+    package var lateAnswers: [EventAttributes] {
+        run.isRunning ? [] : run.state.bufferedEvents.compactMap(\.attributes)
+    }
 
     /// The remote messages from before the reset point keep their keys and their sender, because a copy may be in flight. So do
     /// the adoptions between them, without which a child would not know the sender as its parent, and the echoes before them.

@@ -49,6 +49,8 @@ case ${1:-} in
         measure storage.copies "${scale[@]}" "${former[@]}" ;;
     archive) ## loss, cost, extract and promotion (25 minutes, 45 GiB of disk); ROWS="loss rate", SCALE=0.01
         measure storage.archive "${scale[@]}" "${rows[@]}" ;;
+    disasters) ## the pause of a planned switch, and an extract from a distant bucket (6 minutes)
+        RAFTORAL=$built/raftoral measure pytest -qs Tests/Python/backups/measure_disasters.py ;;
     import) ## export and import of 100,000 runs, beside the rate of workflows (4 GiB of disk); SCALE=0.01
         measure storage.imports "${scale[@]}" ;;
     raft) ## entries through three Raft cores in one process

@@ -52,7 +52,7 @@ extension ReplayBench {
 final class StandbyTests: XCTestCase {
     func testEachAttemptAtASealTakesTheBoundOfTheObjectBeforeIt() throws {
         let cases: [(UInt64?, UInt64, String)] = [
-            (9_000, 4, "after 4 waits 9900"), (nil, 4, "--old-cluster-is-down"), (4_000, 210, "has taken each name"),
+            (9_000, 4, "after 4 waits 9900"), (nil, 4, "--old-cluster-is-down"), (4_000, 210, "after 210 waits 4400"),
         ]
         for (bound, last, words) in cases {
             try ReplayBench.run { bench in

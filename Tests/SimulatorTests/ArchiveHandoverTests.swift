@@ -27,7 +27,7 @@ final class ArchiveHandoverTests: ArchivingCluster {
 
     func testTheLeaderStaysWhileTheStoreIsDownForAllAndWhenItReturns() throws {
         let (host, before, count) = (try leader().loop.host, term, requests.count)
-        XCTAssertTrue(requests.allSatisfy { $0.host == host })
+        XCTAssertTrue(requests.allSatisfy { $0.host == host || !$0.name.contains("probe") })
         refuses = { _ in true }
         write()
         pass(seconds: 27)

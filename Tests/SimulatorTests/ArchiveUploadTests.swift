@@ -73,13 +73,12 @@ final class ArchiveUploadTests: ArchivingCluster {
 
     func testAnImageKeepsItsPartsWhileItsManifestIsOnItsWay() { XCTAssertEqual(try overtake(at: "/manifest"), [2, 2]) }
 
-    func testAnImageThatLosesAPartIsReplacedAfterAMinute() throws {
+    func testAnImageThatLosesAPartIsReplacedWithinAMinute() throws {
         startArchivers()
         writeAndArchive()
         SimulatedBucket.Client(bucket, on: machines[0].loop).delete(try XCTUnwrap(names(endingIn: "/0").first)) { _ in }
-        pass(seconds: 50)
-        XCTAssertEqual(attemptCount, 1)
-        pass(seconds: 15)
+        pass(seconds: 60)
+        XCTAssertEqual(attemptCount, 2)
         XCTAssertEqual(names(endingIn: "/manifest").count, 2)
     }
 

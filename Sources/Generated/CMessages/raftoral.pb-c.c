@@ -15826,7 +15826,7 @@ const ProtobufCMessageDescriptor raftoral__stop_cluster_request__descriptor =
   (ProtobufCMessageInit) raftoral__stop_cluster_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__stop_cluster_response__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__stop_cluster_response__field_descriptors[5] =
 {
   {
     "index",
@@ -15876,9 +15876,22 @@ static const ProtobufCFieldDescriptor raftoral__stop_cluster_response__field_des
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "confirmed_node_ids",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__StopClusterResponse, n_confirmed_node_ids),
+    offsetof(Raftoral__StopClusterResponse, confirmed_node_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__stop_cluster_response__field_indices_by_name[] = {
   1,   /* field[1] = cluster_id */
+  4,   /* field[4] = confirmed_node_ids */
   0,   /* field[0] = index */
   2,   /* field[2] = knows_leases */
   3,   /* field[3] = unconfirmed_node_ids */
@@ -15886,7 +15899,7 @@ static const unsigned raftoral__stop_cluster_response__field_indices_by_name[] =
 static const ProtobufCIntRange raftoral__stop_cluster_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__stop_cluster_response__descriptor =
 {
@@ -15896,7 +15909,7 @@ const ProtobufCMessageDescriptor raftoral__stop_cluster_response__descriptor =
   "Raftoral__StopClusterResponse",
   "raftoral",
   sizeof(Raftoral__StopClusterResponse),
-  4,
+  5,
   raftoral__stop_cluster_response__field_descriptors,
   raftoral__stop_cluster_response__field_indices_by_name,
   1,  raftoral__stop_cluster_response__number_ranges,

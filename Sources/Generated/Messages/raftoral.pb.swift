@@ -5316,12 +5316,15 @@ public struct StopClusterResponse: WireMessage {
     public var knowsLeases: Bool
     /// The nodes that may have a lease, and have not confirmed the stop. Before the stop: those of them that do not answer.
     public var unconfirmedNodeIDs: [NodeID]
+    /// The other members that may have a lease.
+    public var confirmedNodeIDs: [NodeID]
 
-    public init(index: LogIndex = 0, clusterID: String = "", knowsLeases: Bool = false, unconfirmedNodeIDs: [NodeID] = []) {
+    public init(index: LogIndex = 0, clusterID: String = "", knowsLeases: Bool = false, unconfirmedNodeIDs: [NodeID] = [], confirmedNodeIDs: [NodeID] = []) {
         self.index = index
         self.clusterID = clusterID
         self.knowsLeases = knowsLeases
         self.unconfirmedNodeIDs = unconfirmedNodeIDs
+        self.confirmedNodeIDs = confirmedNodeIDs
     }
 }
 
@@ -5343,11 +5346,13 @@ extension StopClusterResponse: ProtobufMessage {
             index: try FieldReader.identifier(raw.pointee.index, "raftoral.StopClusterResponse.index"),
             clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.StopClusterResponse.cluster_id"),
             knowsLeases: raw.pointee.knows_leases != 0,
-            unconfirmedNodeIDs: try FieldReader.list(raw.pointee.n_unconfirmed_node_ids, raw.pointee.unconfirmed_node_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.StopClusterResponse.unconfirmed_node_ids") })
+            unconfirmedNodeIDs: try FieldReader.list(raw.pointee.n_unconfirmed_node_ids, raw.pointee.unconfirmed_node_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.StopClusterResponse.unconfirmed_node_ids") },
+            confirmedNodeIDs: try FieldReader.list(raw.pointee.n_confirmed_node_ids, raw.pointee.confirmed_node_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.StopClusterResponse.confirmed_node_ids") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.confirmedNodeIDs.isEmpty { let mark = writer.count; for element in self.confirmedNodeIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(5, since: mark) }
         if !self.unconfirmedNodeIDs.isEmpty { let mark = writer.count; for element in self.unconfirmedNodeIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(4, since: mark) }
         if self.knowsLeases { writer.varint(3, self.knowsLeases ? 1 : 0) }
         if !self.clusterID.isEmpty { writer.text(2, self.clusterID) }

@@ -98,10 +98,13 @@ final class FenceKeeper {
     }
 
     private func response(_ index: LogIndex) -> StopClusterResponse {
-        StopClusterResponse(
+        let open = source?.unconfirmedNodes ?? []
+        let holders = fence.state.records.filter(fence.mayHaveLease).map(\.node)
+        return StopClusterResponse(
             index: index, clusterID: node.clusterID,
             knowsLeases: source != nil && group.protocolLevel >= Version.guaranteesLevel,
-            unconfirmedNodeIDs: source?.unconfirmedNodes ?? [])
+            unconfirmedNodeIDs: open,
+            confirmedNodeIDs: holders.filter { group.raft.members.contains($0) && !open.contains($0) })
     }
 
     private func stop(_ call: any ServiceCall, _ request: StopClusterRequest) {

@@ -1,3 +1,4 @@
+import RaftoralMessages
 import RaftoralBase
 
 /// Which nodes may still have a lease, by the renewals that this node has seen. A planned switch waits for no other one.
@@ -13,5 +14,12 @@ struct LeaseHolders {
     func mayHaveLease(by record: FenceState.Record, now: Nanoseconds) -> Bool {
         guard let bound = record.boundMilliseconds else { return false }
         return seen.first { $0.record == record }.map { now < $0.since + .milliseconds(bound) / 10 * 11 } ?? true
+    }
+}
+
+extension [StopClusterResponse] {
+    /// After a split, both groups remember the leases of all its nodes. A node answers only in its present group.
+    package var unconfirmedNodeIDs: [NodeID] {
+        Set(flatMap(\.unconfirmedNodeIDs)).subtracting(flatMap(\.confirmedNodeIDs)).ordered()
     }
 }

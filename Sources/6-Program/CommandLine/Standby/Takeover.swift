@@ -1,3 +1,4 @@
+import RaftoralCluster
 import RaftoralArchive
 import RaftoralBase
 import RaftoralClientCommands
@@ -193,7 +194,10 @@ final class Takeover {
             let text =
                 "node \(first) does not answer, so the stop waits up to \(milliseconds / 1_000) s for its lease. The cluster keeps serving"
             if command.check { Console.error("! \(text).") }
-            return command.check ? nil : text
+            if command.check { return nil }
+            // The old nodes write each question to their audit logs.
+            await completed { done in _ = environment.clock.schedule(after: .seconds(1)) { done(()) } }
+            return text
         }
         if !knowsLeases {
             Console.error("! The old nodes cannot confirm their stop before they are upgraded. \(Self.lossByWaiting)")
@@ -204,33 +208,24 @@ final class Takeover {
     private static let lossByWaiting = "Workers may give up reporting results while the standbys wait for the leases."
 
     private func unconfirmedNodes(_ old: NodeClient, _ chains: [ArchiveChain]) async throws -> [NodeID]? {
-        var nodes: [NodeID] = []
-        for chain in chains {
-            let answer = try await stop(old, chain, onlyChecks: true)
-            guard answer.knowsLeases else { return nil }
-            nodes += answer.unconfirmedNodeIDs
-        }
-        return nodes
+        var answers: [StopClusterResponse] = []
+        for chain in chains { answers.append(try await stop(old, chain, onlyChecks: true)) }
+        return answers.allSatisfy(\.knowsLeases) ? answers.unconfirmedNodeIDs : nil
     }
 
     private func awaitConfirmations(_ old: NodeClient, _ chains: [ArchiveChain]) async -> Bool {
         let clock = environment.clock
         let deadline = clock.now + Self.confirmationTimeout
-        var open = chains[...]
-        while let chain = open.first, clock.now < deadline {
+        while clock.now < deadline {
+            var answers: [StopClusterResponse] = []
             // Unlike a check, this is answered only by a node that has the stop entry.
-            let answer = try? await stop(old, chain)
-            if answer?.knowsLeases == false { return false }
-            if answer?.unconfirmedNodeIDs == [] {
-                open.removeFirst()
-            } else {
-                await completed { done in _ = clock.schedule(after: PromotionWait.promotionPollInterval) { done(()) } }
-            }
+            for chain in chains { if let answer = try? await stop(old, chain) { answers.append(answer) } }
+            guard answers.allSatisfy(\.knowsLeases) else { return false }
+            if answers.count == chains.count, answers.unconfirmedNodeIDs.isEmpty { return true }
+            await completed { done in _ = clock.schedule(after: PromotionWait.promotionPollInterval) { done(()) } }
         }
-        if let chain = open.first {
-            Console.error("! A node of group \(chain.group) has not confirmed the stop. \(Self.lossByWaiting)")
-        }
-        return open.isEmpty
+        Console.error("! An old node has not confirmed the stop. \(Self.lossByWaiting)")
+        return false
     }
 
     private func require(_ status: ClusterStatusResponse, of chain: ArchiveChain) throws(ClientFailure) {

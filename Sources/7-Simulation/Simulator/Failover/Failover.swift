@@ -193,9 +193,8 @@ final class Failover {
 
     private func isConfirmed(by groups: [GroupID]) -> Bool {
         old.pass(.milliseconds(old.random.draw(0...1_500)))
-        return groups.allSatisfy {
-            ask(old, StopClusterRequest(clusterID: standbys.clusterID, groupID: $0))?.unconfirmedNodeIDs == []
-        }
+        let answers = groups.compactMap { ask(old, StopClusterRequest(clusterID: standbys.clusterID, groupID: $0)) }
+        return answers.count == groups.count && answers.unconfirmedNodeIDs.isEmpty
     }
 
     private func stopGroups() -> [GroupID: LogIndex] {

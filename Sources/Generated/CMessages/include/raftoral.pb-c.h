@@ -2878,10 +2878,15 @@ struct  Raftoral__StopClusterResponse
    */
   size_t n_unconfirmed_node_ids;
   uint64_t *unconfirmed_node_ids;
+  /*
+   * the other members that may have a lease
+   */
+  size_t n_confirmed_node_ids;
+  uint64_t *confirmed_node_ids;
 };
 #define RAFTORAL__STOP_CLUSTER_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__stop_cluster_response__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0, 0,NULL }
+    , 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL }
 
 
 /*

@@ -16,6 +16,8 @@ struct JSONToMessage {
     let byteCountMax: Int
     var reader: JSONReader
     var output = [UInt8]()
+    /// As SDKs do in saved histories, which may have fields and values of enums that Temporal has removed since.
+    var skipsUnknownFields = false
     var anyDepth = 0
     var valueCount = 0
     /// The members that the open objects have had. One list for all saves allocations.
@@ -45,7 +47,7 @@ struct JSONToMessage {
         while let quoted = try reader.nextQuotedName() {
             guard let place = try place(of: quoted, in: type) else {
                 let name = Self.name(quoted)
-                guard isInAny, name == "@type" else {
+                guard skipsUnknownFields || isInAny && name == "@type" else {
                     throw JSONFailure("unknown field \"\(shortened(name))\" in \(type.name)")
                 }
                 try reader.skipValue()
@@ -182,6 +184,7 @@ struct JSONToMessage {
             return isDouble ? value.bitPattern : UInt64(Float(value).bitPattern)
         case .enumeration where !isNumber:
             guard text.utf8.count < 256, let number = field.enumeration?.number(of: text) else {
+                if skipsUnknownFields { return 0 }
                 throw JSONFailure("\"\(shortened(text))\" is no value of \(field.enumeration?.name ?? "the enum")")
             }
             return UInt64(truncatingIfNeeded: number)

@@ -104,6 +104,7 @@ package struct RunLine: Sendable {
             schema: .embedded, shorthand: .never, byteCountMax: Self.messageByteCountMax, reader: JSONReader(json))
         // The limit of requests does not apply: a history may have millions of values.
         input.valueCount = .min
+        input.skipsUnknownFields = true
         input.output.reserveCapacity(json.count / 4)
         try input.reader.beginObject()
         while let name = try input.reader.nextName() {

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralProtobuf
@@ -25,6 +26,7 @@ struct ForeignHistory {
         for (place, event) in events.enumerated() where event.eventID != Int64(place + 1) {
             throw .damage("the event at this place has the id \(event.eventID)", at: Int64(place + 1))
         }
+        linkUpdates()
         dropTermination(by: importID, parentIsFenced: run.parentIsFenced)
         guard case .workflowExecutionStartedEventAttributes(let start)? = events.first?.attributes else {
             throw .damage("the history does not begin with WorkflowExecutionStarted", at: 1)
@@ -81,6 +83,33 @@ struct ForeignHistory {
             throw .damage("the event has a field of an unknown kind", at: id)
         }
         return event
+    }
+
+    /// Before Temporal 1.21, the end of an update named it only by its id.
+    private mutating func linkUpdates() {
+        var (acceptedIDs, linked): ([UTF8Key: Int64], Set<Int>) = ([:], [])
+        for place in events.indices {
+            switch events[place].attributes {
+            case .workflowExecutionUpdateAcceptedEventAttributes(let update):
+                acceptedIDs[UTF8Key(update.protocolInstanceID)] = events[place].eventID
+            case .workflowExecutionUpdateCompletedEventAttributes(var end) where end.acceptedEventID == 0:
+                end.acceptedEventID = acceptedIDs[UTF8Key(end.meta?.updateID ?? "")] ?? 0
+                events[place].attributes = .workflowExecutionUpdateCompletedEventAttributes(end)
+                linked.insert(place)
+            default: continue
+            }
+        }
+        guard !linked.isEmpty else { return }
+        let (old, starts) = (bytes, [0] + ends)
+        bytes = []
+        for place in events.indices {
+            if linked.contains(place) {
+                EventLog.append(events[place], to: &bytes)
+            } else {
+                bytes += old[starts[place]..<ends[place]]
+            }
+            ends[place] = bytes.count
+        }
     }
 
     // MARK: - Dropping

@@ -15,6 +15,7 @@ struct MessageToJSON {
     let writesShorthand: Bool
     var writer: JSONWriter
     var depth = 0
+    var hasLeftOutFields = false
 
     mutating func message(_ bytes: ArraySlice<UInt8>, _ type: MessageType) throws(JSONFailure) {
         guard depth < Self.depthMax else { throw JSONFailure("it is nested more than \(depth) levels deep") }
@@ -57,14 +58,19 @@ struct MessageToJSON {
     }
 
     /// In the order of the fields. Of a oneof, only the member that came last.
-    private func occurrences(in bytes: ArraySlice<UInt8>, _ type: MessageType) throws(JSONFailure) -> [Occurrence] {
+    private mutating func occurrences(in bytes: ArraySlice<UInt8>, _ type: MessageType) throws(JSONFailure)
+        -> [Occurrence]
+    {
         var found: [Occurrence] = []
         var chosen: [(oneof: UInt64, place: Int)] = []
         var isOrdered = true
         var fields = ProtobufFields(bytes)
         do throws(ProtobufFields.Malformed) {
             while let (number, value) = try fields.next() {
-                guard let place = type.place(of: number) else { continue }
+                guard let place = type.place(of: number) else {
+                    hasLeftOutFields = true
+                    continue
+                }
                 if let oneof = type.fields[place].oneof {
                     chosen.removeAll { $0.oneof == oneof }
                     chosen.append((oneof, place))

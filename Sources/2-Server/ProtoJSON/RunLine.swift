@@ -15,6 +15,8 @@ package struct RunLine: Sendable {
     package var isHeld = false
     /// The name of the file that has the history, if the line does not.
     package var historyFile = ""
+    /// The history has fields that this release cannot name, so the line also has its protobuf, which an import prefers.
+    package private(set) var hasUnknownFields = false
 
     /// The JSON of one run in an export.
     package static let jsonByteCountMax = 256 << 20
@@ -59,15 +61,23 @@ package struct RunLine: Sendable {
             ]
             for (name, bytes, type) in messages where !bytes.isEmpty {
                 out.writer.name(name)
+                out.hasLeftOutFields = false
                 try out.message(bytes[...], type)
+            }
+            if historyFile.isEmpty ? out.hasLeftOutFields : hasUnknownFields {
+                out.writer.name("historyProtobuf")
+                out.writer.string(Base64.encode(history))
             }
             out.writer.endObject()
         }
     }
 
     /// The history alone, as the replayers of Temporal's SDKs read it.
-    package func historyJSON() throws(JSONFailure) -> [UInt8] {
-        try Self.written { out throws(JSONFailure) in try out.message(history[...], Self.historyType) }
+    package mutating func historyJSON() throws(JSONFailure) -> [UInt8] {
+        try Self.written { out throws(JSONFailure) in
+            try out.message(history[...], Self.historyType)
+            hasUnknownFields = out.hasLeftOutFields
+        }
     }
 
     private static func written(_ write: (inout MessageToJSON) throws(JSONFailure) -> Void) throws(JSONFailure)
@@ -122,7 +132,12 @@ package struct RunLine: Sendable {
         case "held": isHeld = try input.reader.boolean()
         case "description": description = try input.take(Self.descriptionType)
         case "bufferedEvents": bufferedEvents = try input.take(Self.historyType)
-        case "history": history = try input.take(Self.historyType)
+        case "historyProtobuf":
+            guard let bytes = Base64.decode(eitherAlphabet: try input.reader.string()) else {
+                throw JSONFailure("expected base64")
+            }
+            (history, hasUnknownFields) = (bytes, true)
+        case "history" where !hasUnknownFields: history = try input.take(Self.historyType)
         case "events":
             try input.content(of: Self.historyType.fields[0])
             (history, input.output) = (input.output, [])

@@ -113,7 +113,7 @@ struct RunFiles {
     /// Returns nil for a run that is not selected.
     private func run(from json: ArraySlice<UInt8>) throws -> TransferredRun? {
         var line = try RunLine(json: json)
-        if !line.historyFile.isEmpty { line.history = try history(in: line.historyFile) }
+        if !line.historyFile.isEmpty, !line.hasUnknownFields { line.history = try history(in: line.historyFile) }
         guard !line.history.isEmpty else { throw TransferFailure("the object has neither \"history\" nor \"events\"") }
         if line.workflowID.isEmpty || line.runID.isEmpty { try identify(&line) }
         if !workflowID.isEmpty, !line.workflowID.isExactly(workflowID),

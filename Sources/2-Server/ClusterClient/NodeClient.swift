@@ -56,16 +56,24 @@ public final class NodeClient {
 
     public func close() { channel.close() }
 
-    /// Only the details of the status tell a missing namespace from something that is missing in it.
+    /// Only the details of the status tell a missing namespace from something that is missing in it, and a busy
+    /// workflow from a busy server.
     private static func explained(_ status: GRPCStatus, by call: ClientCall?) -> GRPCStatus {
-        guard status.code == .notFound, let details = call?.responseTrailers.bytes("grpc-status-details-bin").first
+        guard [.notFound, .resourceExhausted].contains(status.code),
+            let details = call?.responseTrailers.bytes("grpc-status-details-bin").first
         else {
             return status
         }
         var status = status
-        let types = NumberedFields(details[...]).parts(StatusField.details).map { $0.text(AnyField.typeURL) }
-        if types.contains("type.googleapis.com/temporal.api.errordetails.v1.NamespaceNotFoundFailure") {
-            status.cause = .unknownNamespace
+        for detail in NumberedFields(details[...]).parts(StatusField.details) {
+            switch detail.text(AnyField.typeURL).split(separator: "/").last {
+            case "temporal.api.errordetails.v1.NamespaceNotFoundFailure": status.cause = .unknownNamespace
+            // The field `cause` is `RESOURCE_EXHAUSTED_CAUSE_BUSY_WORKFLOW`.
+            case "temporal.api.errordetails.v1.ResourceExhaustedFailure"
+            where NumberedFields(detail.bytes(AnyField.value)).number(1) == 5:
+                status.cause = .busyWorkflow
+            default: continue
+            }
         }
         return status
     }

@@ -31,6 +31,8 @@ public struct GRPCStatus: Error, Equatable, Sendable, CustomStringConvertible {
         /// The server accepted the connection, but TLS or HTTP/2 did not begin.
         case handshake
         case unknownNamespace
+        /// One workflow is busy, and no limit of the server is reached.
+        case busyWorkflow
         /// The group does not own the namespace or the run now. Between nodes a `Detour` says so.
         case moved
     }

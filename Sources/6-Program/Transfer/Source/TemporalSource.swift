@@ -75,9 +75,11 @@ package final class TemporalSource: NamespaceClient {
             let end = deadline ?? clock.now + .seconds(Self.retrySecondsMax)
             deadline = end
             guard isRepeated(path, after: status), clock.now < end else { throw failure(status, of: method) }
-            if status.code == .resourceExhausted, !hasOwnLimit { pace.throttled(at: clock.now) }
+            if status.code == .resourceExhausted, status.cause != .busyWorkflow, !hasOwnLimit {
+                pace.throttled(at: clock.now)
+            }
             if !hasWarned {
-                context.reporter.warn("the source \(address) answers '\(status)': slowing down and trying again")
+                context.reporter.warn("the source \(address) answers '\(status)': trying again")
             }
             hasWarned = true
             await context.pause(backoff)

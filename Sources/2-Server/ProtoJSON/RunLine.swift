@@ -1,3 +1,4 @@
+import RaftoralTransport
 import RaftoralBase
 import RaftoralProtobuf
 
@@ -13,6 +14,8 @@ package struct RunLine: Sendable {
     package var bufferedEvents: [UInt8] = []
     /// The source holds the run for a move.
     package var isHeld = false
+    /// When that hold began, which tells it from that of another move. 0: not known.
+    package var heldMilliseconds: Int64 = 0
     /// The name of the file that has the history, if the line does not.
     package var historyFile = ""
     /// The history has fields that this release cannot name, so the line also has its protobuf, which an import prefers.
@@ -53,6 +56,8 @@ package struct RunLine: Sendable {
             if isHeld {
                 out.writer.name("held")
                 out.writer.literal("true")
+                out.writer.name("heldSince")
+                out.writer.string("\(heldMilliseconds)")
             }
             let messages = [
                 ("description", description, Self.descriptionType),
@@ -66,7 +71,7 @@ package struct RunLine: Sendable {
             }
             if historyFile.isEmpty ? out.hasLeftOutFields : hasUnknownFields {
                 out.writer.name("historyProtobuf")
-                out.writer.string(Base64.encode(history))
+                out.writer.string(escaped: Base64.encode(history)[...])
             }
             out.writer.endObject()
         }
@@ -130,6 +135,7 @@ package struct RunLine: Sendable {
         case "runId": runID = try input.reader.text()
         case "historyFile": historyFile = try input.reader.text()
         case "held": isHeld = try input.reader.boolean()
+        case "heldSince": heldMilliseconds = Int64(try input.reader.text()) ?? -1
         case "description": description = try input.take(Self.descriptionType)
         case "bufferedEvents": bufferedEvents = try input.take(Self.historyType)
         case "historyProtobuf":

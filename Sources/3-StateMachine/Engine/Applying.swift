@@ -52,8 +52,11 @@ extension ExecutionMachine {
                 reached("a Swift workflow's command meets a frozen or moved run")
                 throw .moved
             }
-            if run?.isHeld == true || scope.isClosed, let reason = obstacle(to: Target(command)) {
-                throw .unavailable(reason)
+            if run?.isHeld == true || scope.isClosed {
+                let kind: WorkflowKind? =
+                    if case .start(let start) = command { .init(type: start.type, queue: Execution.functionQueue) } else
+                    { nil }
+                if let reason = obstacle(to: Target(command), starting: kind) { throw .unavailable(reason) }
             }
             if let run { change.allow(affordable(receivers(of: command, run), beside: run, lookUp)) }
             result = try swiftCommands.perform(command, &change)

@@ -5134,7 +5134,7 @@ void   raftoral__engine__decide_attempt__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__decide_attempt__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[86] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[87] =
 {
   {
     "start",
@@ -6168,6 +6168,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "set_gate",
+    406,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, set_gate),
+    &raftoral__engine__set_gate__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -6237,6 +6249,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   5,   /* field[5] = return_workflow_task */
   45,   /* field[45] = run_options */
   13,   /* field[13] = search_attributes */
+  86,   /* field[86] = set_gate */
   81,   /* field[81] = settle_waits */
   1,   /* field[1] = signal */
   71,   /* field[71] = split */
@@ -6278,7 +6291,7 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 330, 78 },
   { 360, 79 },
   { 400, 80 },
-  { 0, 86 }
+  { 0, 87 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -6288,7 +6301,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  86,
+  87,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
   19,  raftoral__engine__execution_command__number_ranges,

@@ -502,7 +502,97 @@ void   raftoral__engine__discard_run__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__discard_run__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__import_journal__field_descriptors[13] =
+void   raftoral__engine__gate__init
+                     (Raftoral__Engine__Gate         *message)
+{
+  static const Raftoral__Engine__Gate init_value = RAFTORAL__ENGINE__GATE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__gate__get_packed_size
+                     (const Raftoral__Engine__Gate *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__gate__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__gate__pack
+                     (const Raftoral__Engine__Gate *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__gate__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__gate__pack_to_buffer
+                     (const Raftoral__Engine__Gate *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__gate__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__Gate *
+       raftoral__engine__gate__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__Gate *)
+     protobuf_c_message_unpack (&raftoral__engine__gate__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__gate__free_unpacked
+                     (Raftoral__Engine__Gate *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__gate__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__set_gate__init
+                     (Raftoral__Engine__SetGate         *message)
+{
+  static const Raftoral__Engine__SetGate init_value = RAFTORAL__ENGINE__SET_GATE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__set_gate__get_packed_size
+                     (const Raftoral__Engine__SetGate *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__set_gate__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__set_gate__pack
+                     (const Raftoral__Engine__SetGate *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__set_gate__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__set_gate__pack_to_buffer
+                     (const Raftoral__Engine__SetGate *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__set_gate__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__SetGate *
+       raftoral__engine__set_gate__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__SetGate *)
+     protobuf_c_message_unpack (&raftoral__engine__set_gate__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__set_gate__free_unpacked
+                     (Raftoral__Engine__SetGate *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__set_gate__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+static const ProtobufCFieldDescriptor raftoral__engine__import_journal__field_descriptors[14] =
 {
   {
     "id",
@@ -660,6 +750,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__import_journal__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "gate",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ImportJournal, gate),
+    &raftoral__engine__gate__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__import_journal__field_indices_by_name[] = {
   6,   /* field[6] = began_milliseconds */
@@ -667,6 +769,7 @@ static const unsigned raftoral__engine__import_journal__field_indices_by_name[] 
   8,   /* field[8] = deadline_milliseconds */
   9,   /* field[9] = ended_count */
   4,   /* field[4] = epoch */
+  13,   /* field[13] = gate */
   10,   /* field[10] = held_count */
   0,   /* field[0] = id */
   12,   /* field[12] = notes */
@@ -679,7 +782,7 @@ static const unsigned raftoral__engine__import_journal__field_indices_by_name[] 
 static const ProtobufCIntRange raftoral__engine__import_journal__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 13 }
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__import_journal__descriptor =
 {
@@ -689,7 +792,7 @@ const ProtobufCMessageDescriptor raftoral__engine__import_journal__descriptor =
   "Raftoral__Engine__ImportJournal",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ImportJournal),
-  13,
+  14,
   raftoral__engine__import_journal__field_descriptors,
   raftoral__engine__import_journal__field_indices_by_name,
   1,  raftoral__engine__import_journal__number_ranges,
@@ -876,7 +979,7 @@ const ProtobufCMessageDescriptor raftoral__engine__run_transfer__descriptor =
   (ProtobufCMessageInit) raftoral__engine__run_transfer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__begin_import__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__begin_import__field_descriptors[7] =
 {
   {
     "id",
@@ -950,9 +1053,22 @@ static const ProtobufCFieldDescriptor raftoral__engine__begin_import__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "epoch",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BeginImport, epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__begin_import__field_indices_by_name[] = {
   3,   /* field[3] = closes_namespace */
+  6,   /* field[6] = epoch */
   5,   /* field[5] = home */
   0,   /* field[0] = id */
   2,   /* field[2] = query */
@@ -962,7 +1078,7 @@ static const unsigned raftoral__engine__begin_import__field_indices_by_name[] = 
 static const ProtobufCIntRange raftoral__engine__begin_import__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__begin_import__descriptor =
 {
@@ -972,7 +1088,7 @@ const ProtobufCMessageDescriptor raftoral__engine__begin_import__descriptor =
   "Raftoral__Engine__BeginImport",
   "raftoral.engine",
   sizeof(Raftoral__Engine__BeginImport),
-  6,
+  7,
   raftoral__engine__begin_import__field_descriptors,
   raftoral__engine__begin_import__field_indices_by_name,
   1,  raftoral__engine__begin_import__number_ranges,
@@ -1287,7 +1403,7 @@ const ProtobufCMessageDescriptor raftoral__engine__mark_run__descriptor =
   (ProtobufCMessageInit) raftoral__engine__mark_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__hold_run__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__engine__hold_run__field_descriptors[5] =
 {
   {
     "execution",
@@ -1337,8 +1453,21 @@ static const ProtobufCFieldDescriptor raftoral__engine__hold_run__field_descript
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "before_revision",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__HoldRun, before_revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__hold_run__field_indices_by_name[] = {
+  4,   /* field[4] = before_revision */
   3,   /* field[3] = blocked_messages */
   0,   /* field[0] = execution */
   1,   /* field[1] = holder */
@@ -1347,7 +1476,7 @@ static const unsigned raftoral__engine__hold_run__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__engine__hold_run__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__hold_run__descriptor =
 {
@@ -1357,7 +1486,7 @@ const ProtobufCMessageDescriptor raftoral__engine__hold_run__descriptor =
   "Raftoral__Engine__HoldRun",
   "raftoral.engine",
   sizeof(Raftoral__Engine__HoldRun),
-  4,
+  5,
   raftoral__engine__hold_run__field_descriptors,
   raftoral__engine__hold_run__field_indices_by_name,
   1,  raftoral__engine__hold_run__number_ranges,
@@ -1428,7 +1557,7 @@ const ProtobufCMessageDescriptor raftoral__engine__release_run__descriptor =
   (ProtobufCMessageInit) raftoral__engine__release_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__discard_run__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__engine__discard_run__field_descriptors[3] =
 {
   {
     "execution",
@@ -1454,15 +1583,28 @@ static const ProtobufCFieldDescriptor raftoral__engine__discard_run__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "held_milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DiscardRun, held_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__discard_run__field_indices_by_name[] = {
   0,   /* field[0] = execution */
+  2,   /* field[2] = held_milliseconds */
   1,   /* field[1] = import_id */
 };
 static const ProtobufCIntRange raftoral__engine__discard_run__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__discard_run__descriptor =
 {
@@ -1472,11 +1614,113 @@ const ProtobufCMessageDescriptor raftoral__engine__discard_run__descriptor =
   "Raftoral__Engine__DiscardRun",
   "raftoral.engine",
   sizeof(Raftoral__Engine__DiscardRun),
-  2,
+  3,
   raftoral__engine__discard_run__field_descriptors,
   raftoral__engine__discard_run__field_indices_by_name,
   1,  raftoral__engine__discard_run__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__discard_run__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__gate__field_descriptors[3] =
+{
+  {
+    "revision",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Gate, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Gate, state),
+    &raftoral__engine__gate_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "open_types",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__Engine__Gate, n_open_types),
+    offsetof(Raftoral__Engine__Gate, open_types),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__gate__field_indices_by_name[] = {
+  2,   /* field[2] = open_types */
+  0,   /* field[0] = revision */
+  1,   /* field[1] = state */
+};
+static const ProtobufCIntRange raftoral__engine__gate__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__gate__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.Gate",
+  "Gate",
+  "Raftoral__Engine__Gate",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__Gate),
+  3,
+  raftoral__engine__gate__field_descriptors,
+  raftoral__engine__gate__field_indices_by_name,
+  1,  raftoral__engine__gate__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__gate__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__set_gate__field_descriptors[1] =
+{
+  {
+    "gate",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SetGate, gate),
+    &raftoral__engine__gate__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__set_gate__field_indices_by_name[] = {
+  0,   /* field[0] = gate */
+};
+static const ProtobufCIntRange raftoral__engine__set_gate__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__set_gate__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.SetGate",
+  "SetGate",
+  "Raftoral__Engine__SetGate",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__SetGate),
+  1,
+  raftoral__engine__set_gate__field_descriptors,
+  raftoral__engine__set_gate__field_indices_by_name,
+  1,  raftoral__engine__set_gate__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__set_gate__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCEnumValue raftoral__engine__run_stage__enum_values_by_number[7] =
@@ -1555,5 +1799,37 @@ const ProtobufCEnumDescriptor raftoral__engine__journal_phase__descriptor =
   raftoral__engine__journal_phase__enum_values_by_name,
   1,
   raftoral__engine__journal_phase__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue raftoral__engine__gate_state__enum_values_by_number[4] =
+{
+  { "GATE_STATE_OPEN", "RAFTORAL__ENGINE__GATE_STATE__GATE_STATE_OPEN", 0 },
+  { "GATE_STATE_IMPORTING", "RAFTORAL__ENGINE__GATE_STATE__GATE_STATE_IMPORTING", 1 },
+  { "GATE_STATE_EXPORTING", "RAFTORAL__ENGINE__GATE_STATE__GATE_STATE_EXPORTING", 2 },
+  { "GATE_STATE_EXPORTED", "RAFTORAL__ENGINE__GATE_STATE__GATE_STATE_EXPORTED", 3 },
+};
+static const ProtobufCIntRange raftoral__engine__gate_state__value_ranges[] = {
+{0, 0},{0, 4}
+};
+static const ProtobufCEnumValueIndex raftoral__engine__gate_state__enum_values_by_name[4] =
+{
+  { "GATE_STATE_EXPORTED", 3 },
+  { "GATE_STATE_EXPORTING", 2 },
+  { "GATE_STATE_IMPORTING", 1 },
+  { "GATE_STATE_OPEN", 0 },
+};
+const ProtobufCEnumDescriptor raftoral__engine__gate_state__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.engine.GateState",
+  "GateState",
+  "Raftoral__Engine__GateState",
+  "raftoral.engine",
+  4,
+  raftoral__engine__gate_state__enum_values_by_number,
+  4,
+  raftoral__engine__gate_state__enum_values_by_name,
+  1,
+  raftoral__engine__gate_state__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };

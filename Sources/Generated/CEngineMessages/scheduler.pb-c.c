@@ -1363,7 +1363,7 @@ const ProtobufCMessageDescriptor raftoral__engine__advance_schedule__descriptor 
   (ProtobufCMessageInit) raftoral__engine__advance_schedule__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__import_schedule__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__import_schedule__field_descriptors[8] =
 {
   {
     "schedule_id",
@@ -1449,6 +1449,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__import_schedule__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "waiting_count",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ImportSchedule, waiting_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__import_schedule__field_indices_by_name[] = {
   1,   /* field[1] = conflict_token */
@@ -1458,11 +1470,12 @@ static const unsigned raftoral__engine__import_schedule__field_indices_by_name[]
   5,   /* field[5] = running */
   0,   /* field[0] = schedule_id */
   2,   /* field[2] = state */
+  7,   /* field[7] = waiting_count */
 };
 static const ProtobufCIntRange raftoral__engine__import_schedule__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__import_schedule__descriptor =
 {
@@ -1472,7 +1485,7 @@ const ProtobufCMessageDescriptor raftoral__engine__import_schedule__descriptor =
   "Raftoral__Engine__ImportSchedule",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ImportSchedule),
-  7,
+  8,
   raftoral__engine__import_schedule__field_descriptors,
   raftoral__engine__import_schedule__field_indices_by_name,
   1,  raftoral__engine__import_schedule__number_ranges,

@@ -805,7 +805,7 @@ const ProtobufCMessageDescriptor raftoral__export_position__descriptor =
   (ProtobufCMessageInit) raftoral__export_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__hold_run_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__hold_run_request__field_descriptors[6] =
 {
   {
     "namespace",
@@ -867,8 +867,21 @@ static const ProtobufCFieldDescriptor raftoral__hold_run_request__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "before_revision",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__HoldRunRequest, before_revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__hold_run_request__field_indices_by_name[] = {
+  5,   /* field[5] = before_revision */
   4,   /* field[4] = is_forced */
   0,   /* field[0] = namespace */
   1,   /* field[1] = query */
@@ -878,7 +891,7 @@ static const unsigned raftoral__hold_run_request__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__hold_run_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__hold_run_request__descriptor =
 {
@@ -888,7 +901,7 @@ const ProtobufCMessageDescriptor raftoral__hold_run_request__descriptor =
   "Raftoral__HoldRunRequest",
   "raftoral",
   sizeof(Raftoral__HoldRunRequest),
-  5,
+  6,
   raftoral__hold_run_request__field_descriptors,
   raftoral__hold_run_request__field_indices_by_name,
   1,  raftoral__hold_run_request__number_ranges,

@@ -97,6 +97,96 @@ void   raftoral__import_record__free_unpacked
   assert(message->base.descriptor == &raftoral__import_record__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__namespace_gate__init
+                     (Raftoral__NamespaceGate         *message)
+{
+  static const Raftoral__NamespaceGate init_value = RAFTORAL__NAMESPACE_GATE__INIT;
+  *message = init_value;
+}
+size_t raftoral__namespace_gate__get_packed_size
+                     (const Raftoral__NamespaceGate *message)
+{
+  assert(message->base.descriptor == &raftoral__namespace_gate__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__namespace_gate__pack
+                     (const Raftoral__NamespaceGate *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__namespace_gate__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__namespace_gate__pack_to_buffer
+                     (const Raftoral__NamespaceGate *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__namespace_gate__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__NamespaceGate *
+       raftoral__namespace_gate__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__NamespaceGate *)
+     protobuf_c_message_unpack (&raftoral__namespace_gate__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__namespace_gate__free_unpacked
+                     (Raftoral__NamespaceGate *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__namespace_gate__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__set_gate_request__init
+                     (Raftoral__SetGateRequest         *message)
+{
+  static const Raftoral__SetGateRequest init_value = RAFTORAL__SET_GATE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__set_gate_request__get_packed_size
+                     (const Raftoral__SetGateRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__set_gate_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__set_gate_request__pack
+                     (const Raftoral__SetGateRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__set_gate_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__set_gate_request__pack_to_buffer
+                     (const Raftoral__SetGateRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__set_gate_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SetGateRequest *
+       raftoral__set_gate_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SetGateRequest *)
+     protobuf_c_message_unpack (&raftoral__set_gate_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__set_gate_request__free_unpacked
+                     (Raftoral__SetGateRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__set_gate_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__import_note__init
                      (Raftoral__ImportNote         *message)
 {
@@ -1139,7 +1229,7 @@ const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor =
   (ProtobufCMessageInit) raftoral__transferred_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__import_record__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raftoral__import_record__field_descriptors[15] =
 {
   {
     "id",
@@ -1309,6 +1399,18 @@ static const ProtobufCFieldDescriptor raftoral__import_record__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "gate",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ImportRecord, gate),
+    &raftoral__namespace_gate__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__import_record__field_indices_by_name[] = {
   7,   /* field[7] = began_milliseconds */
@@ -1316,6 +1418,7 @@ static const unsigned raftoral__import_record__field_indices_by_name[] = {
   9,   /* field[9] = deadline_milliseconds */
   10,   /* field[10] = ended_count */
   5,   /* field[5] = epoch */
+  14,   /* field[14] = gate */
   11,   /* field[11] = held_count */
   0,   /* field[0] = id */
   1,   /* field[1] = namespace */
@@ -1329,7 +1432,7 @@ static const unsigned raftoral__import_record__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__import_record__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raftoral__import_record__descriptor =
 {
@@ -1339,11 +1442,126 @@ const ProtobufCMessageDescriptor raftoral__import_record__descriptor =
   "Raftoral__ImportRecord",
   "raftoral",
   sizeof(Raftoral__ImportRecord),
-  14,
+  15,
   raftoral__import_record__field_descriptors,
   raftoral__import_record__field_indices_by_name,
   1,  raftoral__import_record__number_ranges,
   (ProtobufCMessageInit) raftoral__import_record__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__namespace_gate__field_descriptors[3] =
+{
+  {
+    "revision",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespaceGate, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "closure",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespaceGate, closure),
+    &raftoral__closure__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "open_types",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__NamespaceGate, n_open_types),
+    offsetof(Raftoral__NamespaceGate, open_types),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__namespace_gate__field_indices_by_name[] = {
+  1,   /* field[1] = closure */
+  2,   /* field[2] = open_types */
+  0,   /* field[0] = revision */
+};
+static const ProtobufCIntRange raftoral__namespace_gate__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__namespace_gate__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.NamespaceGate",
+  "NamespaceGate",
+  "Raftoral__NamespaceGate",
+  "raftoral",
+  sizeof(Raftoral__NamespaceGate),
+  3,
+  raftoral__namespace_gate__field_descriptors,
+  raftoral__namespace_gate__field_indices_by_name,
+  1,  raftoral__namespace_gate__number_ranges,
+  (ProtobufCMessageInit) raftoral__namespace_gate__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__set_gate_request__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SetGateRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "gate",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SetGateRequest, gate),
+    &raftoral__namespace_gate__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__set_gate_request__field_indices_by_name[] = {
+  1,   /* field[1] = gate */
+  0,   /* field[0] = namespace */
+};
+static const ProtobufCIntRange raftoral__set_gate_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__set_gate_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SetGateRequest",
+  "SetGateRequest",
+  "Raftoral__SetGateRequest",
+  "raftoral",
+  sizeof(Raftoral__SetGateRequest),
+  2,
+  raftoral__set_gate_request__field_descriptors,
+  raftoral__set_gate_request__field_indices_by_name,
+  1,  raftoral__set_gate_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__set_gate_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__import_note__field_descriptors[2] =
@@ -1397,7 +1615,7 @@ const ProtobufCMessageDescriptor raftoral__import_note__descriptor =
   (ProtobufCMessageInit) raftoral__import_note__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__begin_import_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__begin_import_request__field_descriptors[6] =
 {
   {
     "namespace",
@@ -1459,9 +1677,22 @@ static const ProtobufCFieldDescriptor raftoral__begin_import_request__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "epoch",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__BeginImportRequest, epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__begin_import_request__field_indices_by_name[] = {
   3,   /* field[3] = closes_namespace */
+  5,   /* field[5] = epoch */
   0,   /* field[0] = namespace */
   2,   /* field[2] = query */
   1,   /* field[1] = source */
@@ -1470,7 +1701,7 @@ static const unsigned raftoral__begin_import_request__field_indices_by_name[] = 
 static const ProtobufCIntRange raftoral__begin_import_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__begin_import_request__descriptor =
 {
@@ -1480,7 +1711,7 @@ const ProtobufCMessageDescriptor raftoral__begin_import_request__descriptor =
   "Raftoral__BeginImportRequest",
   "raftoral",
   sizeof(Raftoral__BeginImportRequest),
-  5,
+  6,
   raftoral__begin_import_request__field_descriptors,
   raftoral__begin_import_request__field_indices_by_name,
   1,  raftoral__begin_import_request__number_ranges,
@@ -2518,7 +2749,7 @@ const ProtobufCMessageDescriptor raftoral__check_schedule_response__descriptor =
   (ProtobufCMessageInit) raftoral__check_schedule_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__import_schedule_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__import_schedule_request__field_descriptors[7] =
 {
   {
     "namespace",
@@ -2592,6 +2823,18 @@ static const ProtobufCFieldDescriptor raftoral__import_schedule_request__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "waiting_count",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ImportScheduleRequest, waiting_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__import_schedule_request__field_indices_by_name[] = {
   3,   /* field[3] = cursor_seconds */
@@ -2600,11 +2843,12 @@ static const unsigned raftoral__import_schedule_request__field_indices_by_name[]
   4,   /* field[4] = last_result */
   0,   /* field[0] = namespace */
   1,   /* field[1] = schedule_id */
+  6,   /* field[6] = waiting_count */
 };
 static const ProtobufCIntRange raftoral__import_schedule_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__import_schedule_request__descriptor =
 {
@@ -2614,7 +2858,7 @@ const ProtobufCMessageDescriptor raftoral__import_schedule_request__descriptor =
   "Raftoral__ImportScheduleRequest",
   "raftoral",
   sizeof(Raftoral__ImportScheduleRequest),
-  6,
+  7,
   raftoral__import_schedule_request__field_descriptors,
   raftoral__import_schedule_request__field_indices_by_name,
   1,  raftoral__import_schedule_request__number_ranges,
@@ -2807,6 +3051,38 @@ const ProtobufCEnumDescriptor raftoral__import_phase__descriptor =
   raftoral__import_phase__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
+static const ProtobufCEnumValue raftoral__closure__enum_values_by_number[4] =
+{
+  { "CLOSURE_OPEN", "RAFTORAL__CLOSURE__CLOSURE_OPEN", 0 },
+  { "CLOSURE_IMPORTING", "RAFTORAL__CLOSURE__CLOSURE_IMPORTING", 1 },
+  { "CLOSURE_EXPORTING", "RAFTORAL__CLOSURE__CLOSURE_EXPORTING", 2 },
+  { "CLOSURE_EXPORTED", "RAFTORAL__CLOSURE__CLOSURE_EXPORTED", 3 },
+};
+static const ProtobufCIntRange raftoral__closure__value_ranges[] = {
+{0, 0},{0, 4}
+};
+static const ProtobufCEnumValueIndex raftoral__closure__enum_values_by_name[4] =
+{
+  { "CLOSURE_EXPORTED", 3 },
+  { "CLOSURE_EXPORTING", 2 },
+  { "CLOSURE_IMPORTING", 1 },
+  { "CLOSURE_OPEN", 0 },
+};
+const ProtobufCEnumDescriptor raftoral__closure__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.Closure",
+  "Closure",
+  "Raftoral__Closure",
+  "raftoral",
+  4,
+  raftoral__closure__enum_values_by_number,
+  4,
+  raftoral__closure__enum_values_by_name,
+  1,
+  raftoral__closure__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
 static const ProtobufCEnumValue raftoral__import_outcome__enum_values_by_number[7] =
 {
   { "IMPORT_OUTCOME_UNSPECIFIED", "RAFTORAL__IMPORT_OUTCOME__IMPORT_OUTCOME_UNSPECIFIED", 0 },
@@ -2845,12 +3121,13 @@ const ProtobufCEnumDescriptor raftoral__import_outcome__descriptor =
   raftoral__import_outcome__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__import_service__method_descriptors[12] =
+static const ProtobufCMethodDescriptor raftoral__import_service__method_descriptors[13] =
 {
   { "CheckRuns", &raftoral__check_runs_request__descriptor, &raftoral__import_runs_response__descriptor },
   { "BeginImport", &raftoral__begin_import_request__descriptor, &raftoral__import_record__descriptor },
   { "GetImport", &raftoral__get_import_request__descriptor, &raftoral__import_record__descriptor },
   { "UpdateImport", &raftoral__update_import_request__descriptor, &raftoral__import_record__descriptor },
+  { "SetGate", &raftoral__set_gate_request__descriptor, &raftoral__import_record__descriptor },
   { "ImportRuns", &raftoral__import_runs_request__descriptor, &raftoral__import_runs_response__descriptor },
   { "MarkRuns", &raftoral__mark_runs_request__descriptor, &raftoral__import_runs_response__descriptor },
   { "ListHeldRuns", &raftoral__list_held_runs_request__descriptor, &raftoral__list_held_runs_response__descriptor },
@@ -2863,16 +3140,17 @@ static const ProtobufCMethodDescriptor raftoral__import_service__method_descript
 const unsigned raftoral__import_service__method_indices_by_name[] = {
   1,        /* BeginImport */
   0,        /* CheckRuns */
-  9,        /* CheckSchedule */
+  10,        /* CheckSchedule */
   2,        /* GetImport */
-  4,        /* ImportRuns */
-  10,        /* ImportSchedule */
-  11,        /* ImportVersionQueue */
-  6,        /* ListHeldRuns */
-  5,        /* MarkRuns */
-  7,        /* ResolveHeldRuns */
+  5,        /* ImportRuns */
+  11,        /* ImportSchedule */
+  12,        /* ImportVersionQueue */
+  7,        /* ListHeldRuns */
+  6,        /* MarkRuns */
+  8,        /* ResolveHeldRuns */
+  4,        /* SetGate */
   3,        /* UpdateImport */
-  8         /* UploadRun */
+  9         /* UploadRun */
 };
 const ProtobufCServiceDescriptor raftoral__import_service__descriptor =
 {
@@ -2881,7 +3159,7 @@ const ProtobufCServiceDescriptor raftoral__import_service__descriptor =
   "ImportService",
   "Raftoral__ImportService",
   "raftoral",
-  12,
+  13,
   raftoral__import_service__method_descriptors,
   raftoral__import_service__method_indices_by_name
 };
@@ -2917,13 +3195,21 @@ void raftoral__import_service__update_import(ProtobufCService *service,
   assert(service->descriptor == &raftoral__import_service__descriptor);
   service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__import_service__set_gate(ProtobufCService *service,
+                                        const Raftoral__SetGateRequest *input,
+                                        Raftoral__ImportRecord_Closure closure,
+                                        void *closure_data)
+{
+  assert(service->descriptor == &raftoral__import_service__descriptor);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__import_service__import_runs(ProtobufCService *service,
                                            const Raftoral__ImportRunsRequest *input,
                                            Raftoral__ImportRunsResponse_Closure closure,
                                            void *closure_data)
 {
   assert(service->descriptor == &raftoral__import_service__descriptor);
-  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__import_service__mark_runs(ProtobufCService *service,
                                          const Raftoral__MarkRunsRequest *input,
@@ -2931,7 +3217,7 @@ void raftoral__import_service__mark_runs(ProtobufCService *service,
                                          void *closure_data)
 {
   assert(service->descriptor == &raftoral__import_service__descriptor);
-  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__import_service__list_held_runs(ProtobufCService *service,
                                               const Raftoral__ListHeldRunsRequest *input,
@@ -2939,7 +3225,7 @@ void raftoral__import_service__list_held_runs(ProtobufCService *service,
                                               void *closure_data)
 {
   assert(service->descriptor == &raftoral__import_service__descriptor);
-  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__import_service__resolve_held_runs(ProtobufCService *service,
                                                  const Raftoral__ResolveHeldRunsRequest *input,
@@ -2947,7 +3233,7 @@ void raftoral__import_service__resolve_held_runs(ProtobufCService *service,
                                                  void *closure_data)
 {
   assert(service->descriptor == &raftoral__import_service__descriptor);
-  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__import_service__upload_run(ProtobufCService *service,
                                           const Raftoral__UploadRunRequest *input,
@@ -2955,7 +3241,7 @@ void raftoral__import_service__upload_run(ProtobufCService *service,
                                           void *closure_data)
 {
   assert(service->descriptor == &raftoral__import_service__descriptor);
-  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__import_service__check_schedule(ProtobufCService *service,
                                               const Raftoral__CheckScheduleRequest *input,
@@ -2963,7 +3249,7 @@ void raftoral__import_service__check_schedule(ProtobufCService *service,
                                               void *closure_data)
 {
   assert(service->descriptor == &raftoral__import_service__descriptor);
-  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__import_service__import_schedule(ProtobufCService *service,
                                                const Raftoral__ImportScheduleRequest *input,
@@ -2971,7 +3257,7 @@ void raftoral__import_service__import_schedule(ProtobufCService *service,
                                                void *closure_data)
 {
   assert(service->descriptor == &raftoral__import_service__descriptor);
-  service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__import_service__import_version_queue(ProtobufCService *service,
                                                     const Raftoral__ImportVersionQueueRequest *input,
@@ -2979,7 +3265,7 @@ void raftoral__import_service__import_version_queue(ProtobufCService *service,
                                                     void *closure_data)
 {
   assert(service->descriptor == &raftoral__import_service__descriptor);
-  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__import_service__init (Raftoral__ImportService_Service *service,
                                      Raftoral__ImportService_ServiceDestroy destroy)

@@ -22,6 +22,7 @@ package enum AllEngineMessages {
         JournalNote.self,
         RunTransfer.self,
         ImportContent.self,
+        Gate.self,
         EndpointChanges.self,
         NexusOutcome.self,
         NexusAttempts.self,

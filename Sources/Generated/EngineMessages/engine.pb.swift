@@ -370,6 +370,7 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case doubtAttempts(ExecutionCommand.DoubtAttempts)
     case endDoubting(ExecutionCommand.EndDoubting)
     case decideAttempt(ExecutionCommand.DecideAttempt)
+    case setGate(ExecutionCommand.SetGate)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -473,6 +474,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 403: self = .doubtAttempts(try FieldReader.present(raw.pointee.doubt_attempts, "raftoral.engine.ExecutionCommand.doubt_attempts"))
         case 404: self = .endDoubting(try FieldReader.present(raw.pointee.end_doubting, "raftoral.engine.ExecutionCommand.end_doubting"))
         case 405: self = .decideAttempt(try FieldReader.present(raw.pointee.decide_attempt, "raftoral.engine.ExecutionCommand.decide_attempt"))
+        case 406: self = .setGate(try FieldReader.present(raw.pointee.set_gate, "raftoral.engine.ExecutionCommand.set_gate"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -480,6 +482,7 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .setGate(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(406, since: mark) }
         case .decideAttempt(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(405, since: mark) }
         case .endDoubting(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(404, since: mark) }
         case .doubtAttempts(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(403, since: mark) }

@@ -88,6 +88,35 @@ public enum JournalPhase: ProtobufEnum {
     }
 }
 
+public enum GateState: ProtobufEnum {
+    case `open`
+    case importing
+    case exporting
+    case exported
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .`open`
+        case 1: self = .importing
+        case 2: self = .exporting
+        case 3: self = .exported
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .`open`: 0
+        case .importing: 1
+        case .exporting: 2
+        case .exported: 3
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 /// The unfinished import of a namespace, or else its last one.
 public struct ImportJournal: ComparedByEncoding {
     @usableFromInline final class Fields: @unchecked Sendable {
@@ -104,7 +133,8 @@ public struct ImportJournal: ComparedByEncoding {
         @usableFromInline var heldCount: Int64
         @usableFromInline var releasedCount: Int64
         @usableFromInline var notes: [JournalNote]
-        init(id: String, source: String, query: String, phase: JournalPhase, epoch: Epoch, closesNamespace: Bool, beganMilliseconds: Int64, sourceRetentionMilliseconds: Int64, deadlineMilliseconds: Int64, endedCount: Int64, heldCount: Int64, releasedCount: Int64, notes: [JournalNote]) {
+        @usableFromInline var gate: Optional<Gate>
+        init(id: String, source: String, query: String, phase: JournalPhase, epoch: Epoch, closesNamespace: Bool, beganMilliseconds: Int64, sourceRetentionMilliseconds: Int64, deadlineMilliseconds: Int64, endedCount: Int64, heldCount: Int64, releasedCount: Int64, notes: [JournalNote], gate: Gate?) {
             self.id = id
             self.source = source
             self.query = query
@@ -118,6 +148,7 @@ public struct ImportJournal: ComparedByEncoding {
             self.heldCount = heldCount
             self.releasedCount = releasedCount
             self.notes = notes
+            self.gate = gate
         }
     }
 
@@ -176,13 +207,18 @@ public struct ImportJournal: ComparedByEncoding {
         _read { yield _fields.notes }
         _modify { _own(); yield &_fields.notes }
     }
+    /// From protocol level 9 on. It outlasts the import, and may precede the first.
+    @inlinable public var gate: Gate? {
+        _read { yield _fields.gate }
+        _modify { _own(); yield &_fields.gate }
+    }
 
-    public init(id: String = "", source: String = "", query: String = "", phase: JournalPhase = .unspecified, epoch: Epoch = 0, closesNamespace: Bool = false, beganMilliseconds: Int64 = 0, sourceRetentionMilliseconds: Int64 = 0, deadlineMilliseconds: Int64 = 0, endedCount: Int64 = 0, heldCount: Int64 = 0, releasedCount: Int64 = 0, notes: [JournalNote] = []) {
-        _fields = Fields(id: id, source: source, query: query, phase: phase, epoch: epoch, closesNamespace: closesNamespace, beganMilliseconds: beganMilliseconds, sourceRetentionMilliseconds: sourceRetentionMilliseconds, deadlineMilliseconds: deadlineMilliseconds, endedCount: endedCount, heldCount: heldCount, releasedCount: releasedCount, notes: notes)
+    public init(id: String = "", source: String = "", query: String = "", phase: JournalPhase = .unspecified, epoch: Epoch = 0, closesNamespace: Bool = false, beganMilliseconds: Int64 = 0, sourceRetentionMilliseconds: Int64 = 0, deadlineMilliseconds: Int64 = 0, endedCount: Int64 = 0, heldCount: Int64 = 0, releasedCount: Int64 = 0, notes: [JournalNote] = [], gate: Gate? = nil) {
+        _fields = Fields(id: id, source: source, query: query, phase: phase, epoch: epoch, closesNamespace: closesNamespace, beganMilliseconds: beganMilliseconds, sourceRetentionMilliseconds: sourceRetentionMilliseconds, deadlineMilliseconds: deadlineMilliseconds, endedCount: endedCount, heldCount: heldCount, releasedCount: releasedCount, notes: notes, gate: gate)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(id: _fields.id, source: _fields.source, query: _fields.query, phase: _fields.phase, epoch: _fields.epoch, closesNamespace: _fields.closesNamespace, beganMilliseconds: _fields.beganMilliseconds, sourceRetentionMilliseconds: _fields.sourceRetentionMilliseconds, deadlineMilliseconds: _fields.deadlineMilliseconds, endedCount: _fields.endedCount, heldCount: _fields.heldCount, releasedCount: _fields.releasedCount, notes: _fields.notes) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(id: _fields.id, source: _fields.source, query: _fields.query, phase: _fields.phase, epoch: _fields.epoch, closesNamespace: _fields.closesNamespace, beganMilliseconds: _fields.beganMilliseconds, sourceRetentionMilliseconds: _fields.sourceRetentionMilliseconds, deadlineMilliseconds: _fields.deadlineMilliseconds, endedCount: _fields.endedCount, heldCount: _fields.heldCount, releasedCount: _fields.releasedCount, notes: _fields.notes, gate: _fields.gate) }
 }
 
 extension ImportJournal: ProtobufMessage {
@@ -212,11 +248,13 @@ extension ImportJournal: ProtobufMessage {
             endedCount: raw.pointee.ended_count,
             heldCount: raw.pointee.held_count,
             releasedCount: raw.pointee.released_count,
-            notes: try FieldReader.list(raw.pointee.n_notes, raw.pointee.notes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ImportJournal.notes") })
+            notes: try FieldReader.list(raw.pointee.n_notes, raw.pointee.notes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ImportJournal.notes") },
+            gate: try FieldReader.message(raw.pointee.gate))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.gate { do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) } }
         for element in self.notes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(13, since: mark) } }
         if self.releasedCount != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.releasedCount)) }
         if self.heldCount != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.heldCount)) }
@@ -387,14 +425,17 @@ extension ExecutionCommand {
         public var sourceRetentionMilliseconds: Int64
         /// Instead of the other fields: a shard follows this journal of its home.
         public var home: Optional<ImportJournal>
+        /// Not 0: the epoch that it must get. A delayed entry must not begin an import.
+        public var epoch: Epoch
 
-        public init(id: String = "", source: String = "", query: String = "", closesNamespace: Bool = false, sourceRetentionMilliseconds: Int64 = 0, home: ImportJournal? = nil) {
+        public init(id: String = "", source: String = "", query: String = "", closesNamespace: Bool = false, sourceRetentionMilliseconds: Int64 = 0, home: ImportJournal? = nil, epoch: Epoch = 0) {
             self.id = id
             self.source = source
             self.query = query
             self.closesNamespace = closesNamespace
             self.sourceRetentionMilliseconds = sourceRetentionMilliseconds
             self.home = home
+            self.epoch = epoch
         }
     }
 }
@@ -410,11 +451,13 @@ extension ExecutionCommand.BeginImport: ProtobufMapped {
             query: try FieldReader.text(raw.pointee.query, "raftoral.engine.BeginImport.query"),
             closesNamespace: raw.pointee.closes_namespace != 0,
             sourceRetentionMilliseconds: raw.pointee.source_retention_milliseconds,
-            home: try FieldReader.message(raw.pointee.home))
+            home: try FieldReader.message(raw.pointee.home),
+            epoch: try FieldReader.identifier(raw.pointee.epoch, "raftoral.engine.BeginImport.epoch"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.epoch.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
         if let value = self.home { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
         if self.sourceRetentionMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.sourceRetentionMilliseconds)) }
         if self.closesNamespace { writer.varint(4, self.closesNamespace ? 1 : 0) }
@@ -593,12 +636,15 @@ extension ExecutionCommand {
         public var isForced: Bool
         /// The ids of its messages to other shards that have not acted, and whose receivers the move holds.
         public var blockedMessages: [Int64]
+        /// Not 0: the gate has yet to reach this revision.
+        public var beforeRevision: Int64
 
-        public init(execution: Temporal.WorkflowExecution, holder: String = "", isForced: Bool = false, blockedMessages: [Int64] = []) {
+        public init(execution: Temporal.WorkflowExecution, holder: String = "", isForced: Bool = false, blockedMessages: [Int64] = [], beforeRevision: Int64 = 0) {
             self.execution = execution
             self.holder = holder
             self.isForced = isForced
             self.blockedMessages = blockedMessages
+            self.beforeRevision = beforeRevision
         }
     }
 }
@@ -612,11 +658,13 @@ extension ExecutionCommand.HoldRun: ProtobufMapped {
             execution: try FieldReader.messageOrBlank(raw.pointee.execution),
             holder: try FieldReader.text(raw.pointee.holder, "raftoral.engine.HoldRun.holder"),
             isForced: raw.pointee.is_forced != 0,
-            blockedMessages: FieldReader.numbers(raw.pointee.n_blocked_messages, raw.pointee.blocked_messages))
+            blockedMessages: FieldReader.numbers(raw.pointee.n_blocked_messages, raw.pointee.blocked_messages),
+            beforeRevision: raw.pointee.before_revision)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.beforeRevision != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.beforeRevision)) }
         if !self.blockedMessages.isEmpty { let mark = writer.count; for element in self.blockedMessages.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(4, since: mark) }
         if self.isForced { writer.varint(3, self.isForced ? 1 : 0) }
         if !self.holder.isEmpty { writer.text(2, self.holder) }
@@ -665,10 +713,13 @@ extension ExecutionCommand {
         public var execution: Temporal.WorkflowExecution
         /// Likewise.
         public var importID: String
+        /// Likewise.
+        public var heldMilliseconds: Int64
 
-        public init(execution: Temporal.WorkflowExecution, importID: String = "") {
+        public init(execution: Temporal.WorkflowExecution, importID: String = "", heldMilliseconds: Int64 = 0) {
             self.execution = execution
             self.importID = importID
+            self.heldMilliseconds = heldMilliseconds
         }
     }
 }
@@ -680,12 +731,80 @@ extension ExecutionCommand.DiscardRun: ProtobufMapped {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             execution: try FieldReader.messageOrBlank(raw.pointee.execution),
-            importID: try FieldReader.text(raw.pointee.import_id, "raftoral.engine.DiscardRun.import_id"))
+            importID: try FieldReader.text(raw.pointee.import_id, "raftoral.engine.DiscardRun.import_id"),
+            heldMilliseconds: raw.pointee.held_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.heldMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.heldMilliseconds)) }
         if !self.importID.isEmpty { writer.text(2, self.importID) }
         do { let mark = writer.count; self.execution.write(to: &writer); writer.header(1, since: mark) }
+    }
+}
+
+/// As `NamespaceGate` in proto/transfer.proto.
+public struct Gate: ComparedByEncoding {
+    public var revision: Int64
+    public var state: GateState
+    public var openTypes: [String]
+
+    public init(revision: Int64 = 0, state: GateState = .`open`, openTypes: [String] = []) {
+        self.revision = revision
+        self.state = state
+        self.openTypes = openTypes
+    }
+}
+
+extension Gate: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__Gate
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__gate__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.Gate" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__gate__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            revision: raw.pointee.revision,
+            state: GateState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)),
+            openTypes: try FieldReader.list(raw.pointee.n_open_types, raw.pointee.open_types) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.Gate.open_types") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.openTypes.reversed() { writer.text(3, element) }
+        if self.state.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        if self.revision != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.revision)) }
+    }
+}
+
+extension ExecutionCommand {
+    public struct SetGate: Equatable, Sendable {
+        public var gate: Optional<Gate>
+
+        public init(gate: Gate? = nil) {
+            self.gate = gate
+        }
+    }
+}
+
+extension ExecutionCommand.SetGate: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__SetGate
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__set_gate__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            gate: try FieldReader.message(raw.pointee.gate))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.gate { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }

@@ -217,8 +217,10 @@ extension ExecutionCommand {
         public var cursorSeconds: Int64
         public var running: Optional<ScheduledRun>
         public var outcome: Optional<ScheduleOutcome>
+        /// From protocol level 9 on.
+        public var waitingCount: Int64
 
-        public init(scheduleID: String = "", conflictToken: [UInt8] = [], state: Temporal.ScheduleState? = nil, info: Temporal.ScheduleInfo? = nil, cursorSeconds: Int64 = 0, running: ScheduledRun? = nil, outcome: ScheduleOutcome? = nil) {
+        public init(scheduleID: String = "", conflictToken: [UInt8] = [], state: Temporal.ScheduleState? = nil, info: Temporal.ScheduleInfo? = nil, cursorSeconds: Int64 = 0, running: ScheduledRun? = nil, outcome: ScheduleOutcome? = nil, waitingCount: Int64 = 0) {
             self.scheduleID = scheduleID
             self.conflictToken = conflictToken
             self.state = state
@@ -226,6 +228,7 @@ extension ExecutionCommand {
             self.cursorSeconds = cursorSeconds
             self.running = running
             self.outcome = outcome
+            self.waitingCount = waitingCount
         }
     }
 }
@@ -242,11 +245,13 @@ extension ExecutionCommand.ImportSchedule: ProtobufMapped {
             info: try FieldReader.message(raw.pointee.info),
             cursorSeconds: raw.pointee.cursor_seconds,
             running: try FieldReader.message(raw.pointee.running),
-            outcome: try FieldReader.message(raw.pointee.outcome))
+            outcome: try FieldReader.message(raw.pointee.outcome),
+            waitingCount: raw.pointee.waiting_count)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.waitingCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.waitingCount)) }
         if let value = self.outcome { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
         if let value = self.running { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
         if self.cursorSeconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.cursorSeconds)) }

@@ -70,6 +70,8 @@ package enum AllMessages {
         DecideLostAttemptResponse.self,
         TransferredRun.self,
         ImportRecord.self,
+        NamespaceGate.self,
+        SetGateRequest.self,
         ImportNote.self,
         BeginImportRequest.self,
         GetImportRequest.self,

@@ -96,6 +96,7 @@ extension Method {
         Method("/raftoral.ImportService/BeginImport", role: .admin, audit: .admin, namespace: .existing, level: 8, needsRuns: true, whenUnready: .leaves, target: "namespace=1"),
         Method("/raftoral.ImportService/GetImport", role: .reader, audit: .none, namespace: .existing, level: 8, needsRuns: true, whenUnready: .leaves, target: "namespace=1"),
         Method("/raftoral.ImportService/UpdateImport", role: .admin, audit: .admin, namespace: .existing, level: 8, needsRuns: true, whenUnready: .leaves, target: "namespace=1"),
+        Method("/raftoral.ImportService/SetGate", role: .admin, audit: .admin, namespace: .existing, level: 9, needsRuns: true, whenUnready: .leaves, target: "namespace=1"),
         Method("/raftoral.ImportService/ImportRuns", role: .admin, audit: .admin, namespace: .existing, level: 8, needsRuns: true, node: .leader, whenUnready: .leaves, target: "namespace=1 workflowId=5"),
         Method("/raftoral.ImportService/MarkRuns", role: .admin, audit: .admin, namespace: .existing, level: 8, needsRuns: true, whenUnready: .leaves, target: "namespace=1"),
         Method("/raftoral.ImportService/ListHeldRuns", role: .reader, audit: .none, namespace: .existing, level: 8, needsRuns: true, whenUnready: .leaves, target: "namespace=1 workflowId=4"),

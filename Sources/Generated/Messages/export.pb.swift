@@ -198,13 +198,16 @@ public struct HoldRunRequest: WireMessage {
     public var runID: String
     /// False: the call fails with FAILED_PRECONDITION while a worker has a task of the run.
     public var isForced: Bool
+    /// Not 0: it fails likewise once the gate has this revision. An undo raises that.
+    public var beforeRevision: Int64
 
-    public init(namespace: String = "", query: String = "", workflowID: String = "", runID: String = "", isForced: Bool = false) {
+    public init(namespace: String = "", query: String = "", workflowID: String = "", runID: String = "", isForced: Bool = false, beforeRevision: Int64 = 0) {
         self.namespace = namespace
         self.query = query
         self.workflowID = workflowID
         self.runID = runID
         self.isForced = isForced
+        self.beforeRevision = beforeRevision
     }
 }
 
@@ -227,11 +230,13 @@ extension HoldRunRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "raftoral.HoldRunRequest.query"),
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.HoldRunRequest.workflow_id"),
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.HoldRunRequest.run_id"),
-            isForced: raw.pointee.is_forced != 0)
+            isForced: raw.pointee.is_forced != 0,
+            beforeRevision: raw.pointee.before_revision)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.beforeRevision != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.beforeRevision)) }
         if self.isForced { writer.varint(5, self.isForced ? 1 : 0) }
         if !self.runID.isEmpty { writer.text(4, self.runID) }
         if !self.workflowID.isEmpty { writer.text(3, self.workflowID) }

@@ -97,6 +97,37 @@ public enum ImportPhase: ProtobufEnum {
     }
 }
 
+public enum Closure: ProtobufEnum {
+    case `open`
+    /// Also after an undo.
+    case importing
+    case exporting
+    /// The move is finished, so its undo opens nothing.
+    case exported
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .`open`
+        case 1: self = .importing
+        case 2: self = .exporting
+        case 3: self = .exported
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .`open`: 0
+        case .importing: 1
+        case .exporting: 2
+        case .exported: 3
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 public enum ImportOutcome: ProtobufEnum {
     case unspecified
     case ended
@@ -154,7 +185,7 @@ public struct TransferredRun: WireMessage {
     public var parentIsFenced: Bool
     /// Tells relatives in other namespaces, for which the run is refused; empty: there are none.
     public var sourceNamespace: String
-    /// In an export of the scope HELD: when the hold began.
+    /// Of a run that the move holds: when the hold began.
     public var heldMilliseconds: Int64
 
     public init(workflowID: String = "", runID: String = "", history: [UInt8] = [], description: [UInt8] = [], bufferedEvents: [UInt8] = [], stage: HoldStage = .unspecified, parentIsFenced: Bool = false, sourceNamespace: String = "", heldMilliseconds: Int64 = 0) {
@@ -230,8 +261,10 @@ public struct ImportRecord: WireMessage {
     public var heldCount: Int64
     public var releasedCount: Int64
     public var notes: [ImportNote]
+    /// Absent below protocol level 9.
+    public var gate: Optional<NamespaceGate>
 
-    public init(id: String = "", namespace: String = "", source: String = "", query: String = "", phase: ImportPhase = .unspecified, epoch: Epoch = 0, closesNamespace: Bool = false, beganMilliseconds: Int64 = 0, sourceRetentionMilliseconds: Int64 = 0, deadlineMilliseconds: Int64 = 0, endedCount: Int64 = 0, heldCount: Int64 = 0, releasedCount: Int64 = 0, notes: [ImportNote] = []) {
+    public init(id: String = "", namespace: String = "", source: String = "", query: String = "", phase: ImportPhase = .unspecified, epoch: Epoch = 0, closesNamespace: Bool = false, beganMilliseconds: Int64 = 0, sourceRetentionMilliseconds: Int64 = 0, deadlineMilliseconds: Int64 = 0, endedCount: Int64 = 0, heldCount: Int64 = 0, releasedCount: Int64 = 0, notes: [ImportNote] = [], gate: NamespaceGate? = nil) {
         self.id = id
         self.namespace = namespace
         self.source = source
@@ -246,6 +279,7 @@ public struct ImportRecord: WireMessage {
         self.heldCount = heldCount
         self.releasedCount = releasedCount
         self.notes = notes
+        self.gate = gate
     }
 }
 
@@ -277,11 +311,13 @@ extension ImportRecord: ProtobufMessage {
             endedCount: raw.pointee.ended_count,
             heldCount: raw.pointee.held_count,
             releasedCount: raw.pointee.released_count,
-            notes: try FieldReader.list(raw.pointee.n_notes, raw.pointee.notes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ImportRecord.notes") })
+            notes: try FieldReader.list(raw.pointee.n_notes, raw.pointee.notes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ImportRecord.notes") },
+            gate: try FieldReader.message(raw.pointee.gate))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.gate { do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) } }
         for element in self.notes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(14, since: mark) } }
         if self.releasedCount != 0 { writer.varint(13, UInt64(truncatingIfNeeded: self.releasedCount)) }
         if self.heldCount != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.heldCount)) }
@@ -296,6 +332,84 @@ extension ImportRecord: ProtobufMessage {
         if !self.source.isEmpty { writer.text(3, self.source) }
         if !self.namespace.isEmpty { writer.text(2, self.namespace) }
         if !self.id.isEmpty { writer.text(1, self.id) }
+    }
+}
+
+/// Keeps a namespace closed while its workflows run on the other side of a move. The release of a closing import opens it.
+public struct NamespaceGate: WireMessage {
+    public var revision: Int64
+    public var closure: Closure
+    /// Workflow types that work while the gate or an import closes the namespace.
+    public var openTypes: [String]
+
+    public init(revision: Int64 = 0, closure: Closure = .`open`, openTypes: [String] = []) {
+        self.revision = revision
+        self.closure = closure
+        self.openTypes = openTypes
+    }
+}
+
+extension NamespaceGate: ProtobufMessage {
+    public typealias Raw = Raftoral__NamespaceGate
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__namespace_gate__init(raw) }
+    public static var protobufName: StaticString { "raftoral.NamespaceGate" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__namespace_gate__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            revision: raw.pointee.revision,
+            closure: Closure(rawValue: Int32(truncatingIfNeeded: raw.pointee.closure.rawValue)),
+            openTypes: try FieldReader.list(raw.pointee.n_open_types, raw.pointee.open_types) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.NamespaceGate.open_types") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.openTypes.reversed() { writer.text(3, element) }
+        if self.closure.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.closure.rawValue)) }
+        if self.revision != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.revision)) }
+    }
+}
+
+public struct SetGateRequest: WireMessage {
+    public var namespace: String
+    public var gate: Optional<NamespaceGate>
+
+    public init(namespace: String = "", gate: NamespaceGate? = nil) {
+        self.namespace = namespace
+        self.gate = gate
+    }
+}
+
+extension SetGateRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__SetGateRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__set_gate_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SetGateRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__set_gate_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.SetGateRequest.namespace"),
+            gate: try FieldReader.message(raw.pointee.gate))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.gate { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -343,13 +457,16 @@ public struct BeginImportRequest: WireMessage {
     public var query: String
     public var closesNamespace: Bool
     public var sourceRetentionMilliseconds: Int64
+    /// Not 0: the call fails with FAILED_PRECONDITION unless it gets this epoch.
+    public var epoch: Epoch
 
-    public init(namespace: String = "", source: String = "", query: String = "", closesNamespace: Bool = false, sourceRetentionMilliseconds: Int64 = 0) {
+    public init(namespace: String = "", source: String = "", query: String = "", closesNamespace: Bool = false, sourceRetentionMilliseconds: Int64 = 0, epoch: Epoch = 0) {
         self.namespace = namespace
         self.source = source
         self.query = query
         self.closesNamespace = closesNamespace
         self.sourceRetentionMilliseconds = sourceRetentionMilliseconds
+        self.epoch = epoch
     }
 }
 
@@ -372,11 +489,13 @@ extension BeginImportRequest: ProtobufMessage {
             source: try FieldReader.text(raw.pointee.source, "raftoral.BeginImportRequest.source"),
             query: try FieldReader.text(raw.pointee.query, "raftoral.BeginImportRequest.query"),
             closesNamespace: raw.pointee.closes_namespace != 0,
-            sourceRetentionMilliseconds: raw.pointee.source_retention_milliseconds)
+            sourceRetentionMilliseconds: raw.pointee.source_retention_milliseconds,
+            epoch: try FieldReader.identifier(raw.pointee.epoch, "raftoral.BeginImportRequest.epoch"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.epoch.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
         if self.sourceRetentionMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.sourceRetentionMilliseconds)) }
         if self.closesNamespace { writer.varint(4, self.closesNamespace ? 1 : 0) }
         if !self.query.isEmpty { writer.text(3, self.query) }
@@ -728,7 +847,7 @@ public struct HeldRun: WireMessage {
     public var parentWorkflowID: String
     public var parentRunID: String
     public var eventCount: Int64
-    /// Of a TransferredRun. Unless it is 0, a release ends only that hold.
+    /// Of a TransferredRun. Unless it is 0, a release or a deletion ends only that hold.
     public var heldMilliseconds: Int64
 
     public init(workflowID: String = "", runID: String = "", stage: HoldStage = .unspecified, problem: String = "", parentWorkflowID: String = "", parentRunID: String = "", eventCount: Int64 = 0, heldMilliseconds: Int64 = 0) {
@@ -1041,14 +1160,17 @@ public struct ImportScheduleRequest: WireMessage {
     public var lastResult: [UInt8]
     /// Temporal.api.failure.v1.Failure.
     public var lastFailure: [UInt8]
+    /// Of the times after the cursor that had come. The catch-up window does not apply to them.
+    public var waitingCount: Int64
 
-    public init(namespace: String = "", scheduleID: String = "", description: [UInt8] = [], cursorSeconds: Int64 = 0, lastResult: [UInt8] = [], lastFailure: [UInt8] = []) {
+    public init(namespace: String = "", scheduleID: String = "", description: [UInt8] = [], cursorSeconds: Int64 = 0, lastResult: [UInt8] = [], lastFailure: [UInt8] = [], waitingCount: Int64 = 0) {
         self.namespace = namespace
         self.scheduleID = scheduleID
         self.description = description
         self.cursorSeconds = cursorSeconds
         self.lastResult = lastResult
         self.lastFailure = lastFailure
+        self.waitingCount = waitingCount
     }
 }
 
@@ -1072,11 +1194,13 @@ extension ImportScheduleRequest: ProtobufMessage {
             description: FieldReader.bytes(raw.pointee.description),
             cursorSeconds: raw.pointee.cursor_seconds,
             lastResult: FieldReader.bytes(raw.pointee.last_result),
-            lastFailure: FieldReader.bytes(raw.pointee.last_failure))
+            lastFailure: FieldReader.bytes(raw.pointee.last_failure),
+            waitingCount: raw.pointee.waiting_count)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.waitingCount != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.waitingCount)) }
         if !self.lastFailure.isEmpty { writer.bytes(6, self.lastFailure) }
         if !self.lastResult.isEmpty { writer.bytes(5, self.lastResult) }
         if self.cursorSeconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.cursorSeconds)) }
@@ -1168,6 +1292,7 @@ public enum ImportServicePath {
     public static let beginImport = "/raftoral.ImportService/BeginImport"
     public static let getImport = "/raftoral.ImportService/GetImport"
     public static let updateImport = "/raftoral.ImportService/UpdateImport"
+    public static let setGate = "/raftoral.ImportService/SetGate"
     public static let importRuns = "/raftoral.ImportService/ImportRuns"
     public static let markRuns = "/raftoral.ImportService/MarkRuns"
     public static let listHeldRuns = "/raftoral.ImportService/ListHeldRuns"
@@ -1199,6 +1324,12 @@ extension GetImportRequest: MethodRequest {
 extension UpdateImportRequest: MethodRequest {
     package typealias Answer = ImportRecord
     package static var methodPath: String { ImportServicePath.updateImport }
+    package var requestedNamespace: String { namespace }
+}
+
+extension SetGateRequest: MethodRequest {
+    package typealias Answer = ImportRecord
+    package static var methodPath: String { ImportServicePath.setGate }
     package var requestedNamespace: String { namespace }
 }
 

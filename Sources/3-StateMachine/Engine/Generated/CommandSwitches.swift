@@ -93,6 +93,7 @@ extension ExecutionCommand {
         case .doubtAttempts(let command): type(of: command).requiredLevel
         case .endDoubting(let command): type(of: command).requiredLevel
         case .decideAttempt(let command): type(of: command).requiredLevel
+        case .setGate(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -183,6 +184,7 @@ extension ExecutionCommand {
         case .doubtAttempts(let command): command.runTarget
         case .endDoubting(let command): command.runTarget
         case .decideAttempt(let command): command.runTarget
+        case .setGate(let command): command.runTarget
         }
     }
     var needsNamespace: Bool {
@@ -273,6 +275,7 @@ extension ExecutionCommand {
         case .doubtAttempts(let command): command.needsNamespace
         case .endDoubting(let command): command.needsNamespace
         case .decideAttempt(let command): command.needsNamespace
+        case .setGate(let command): command.needsNamespace
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -363,6 +366,7 @@ extension ExecutionCommand {
         case .doubtAttempts(let command): command.receivers(from: run)
         case .endDoubting(let command): command.receivers(from: run)
         case .decideAttempt(let command): command.receivers(from: run)
+        case .setGate(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -453,6 +457,7 @@ extension ExecutionCommand {
         case .doubtAttempts(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .endDoubting(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .decideAttempt(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .setGate(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -543,6 +548,7 @@ extension ExecutionCommand {
         case .doubtAttempts(let command): command.expectedTasks
         case .endDoubting(let command): command.expectedTasks
         case .decideAttempt(let command): command.expectedTasks
+        case .setGate(let command): command.expectedTasks
         }
     }
     package var traits: CommandTraits {
@@ -633,6 +639,7 @@ extension ExecutionCommand {
         case .doubtAttempts(let command): command.traits
         case .endDoubting(let command): command.traits
         case .decideAttempt(let command): command.traits
+        case .setGate(let command): command.traits
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -723,6 +730,7 @@ extension ExecutionCommand {
         case .doubtAttempts(let command): try command.apply(in: engine, &change)
         case .endDoubting(let command): try command.apply(in: engine, &change)
         case .decideAttempt(let command): try command.apply(in: engine, &change)
+        case .setGate(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil, followsTimeGap: Bool = false) -> Self {
@@ -932,11 +940,11 @@ extension ExecutionCommand {
     @inlinable package static func allot(changedIndex: LogIndex = 0, hashRange: HashRange = 0, ceilings: [SlotCeiling] = [], endedHandovers: [SlotHandover] = [], storedByteCount: Int64 = 0) -> Self {
         .allot(.init(changedIndex: changedIndex, hashRange: hashRange, ceilings: ceilings, endedHandovers: endedHandovers, storedByteCount: storedByteCount))
     }
-    @inlinable package static func importSchedule(scheduleID: String = "", conflictToken: [UInt8] = [], state: Temporal.ScheduleState? = nil, info: Temporal.ScheduleInfo? = nil, cursorSeconds: Int64 = 0, running: ScheduledRun? = nil, outcome: ScheduleOutcome? = nil) -> Self {
-        .importSchedule(.init(scheduleID: scheduleID, conflictToken: conflictToken, state: state, info: info, cursorSeconds: cursorSeconds, running: running, outcome: outcome))
+    @inlinable package static func importSchedule(scheduleID: String = "", conflictToken: [UInt8] = [], state: Temporal.ScheduleState? = nil, info: Temporal.ScheduleInfo? = nil, cursorSeconds: Int64 = 0, running: ScheduledRun? = nil, outcome: ScheduleOutcome? = nil, waitingCount: Int64 = 0) -> Self {
+        .importSchedule(.init(scheduleID: scheduleID, conflictToken: conflictToken, state: state, info: info, cursorSeconds: cursorSeconds, running: running, outcome: outcome, waitingCount: waitingCount))
     }
-    @inlinable package static func beginImport(id: String = "", source: String = "", query: String = "", closesNamespace: Bool = false, sourceRetentionMilliseconds: Int64 = 0, home: ImportJournal? = nil) -> Self {
-        .beginImport(.init(id: id, source: source, query: query, closesNamespace: closesNamespace, sourceRetentionMilliseconds: sourceRetentionMilliseconds, home: home))
+    @inlinable package static func beginImport(id: String = "", source: String = "", query: String = "", closesNamespace: Bool = false, sourceRetentionMilliseconds: Int64 = 0, home: ImportJournal? = nil, epoch: Epoch = 0) -> Self {
+        .beginImport(.init(id: id, source: source, query: query, closesNamespace: closesNamespace, sourceRetentionMilliseconds: sourceRetentionMilliseconds, home: home, epoch: epoch))
     }
     @inlinable package static func updateImport(epoch: Epoch = 0, phase: JournalPhase = .unspecified, notes: [JournalNote] = []) -> Self {
         .updateImport(.init(epoch: epoch, phase: phase, notes: notes))
@@ -947,14 +955,14 @@ extension ExecutionCommand {
     @inlinable package static func markRun(epoch: Epoch = 0, execution: Temporal.WorkflowExecution, stage: RunStage = .free, problem: String = "") -> Self {
         .markRun(.init(epoch: epoch, execution: execution, stage: stage, problem: problem))
     }
-    @inlinable package static func holdRun(execution: Temporal.WorkflowExecution, holder: String = "", isForced: Bool = false, blockedMessages: [Int64] = []) -> Self {
-        .holdRun(.init(execution: execution, holder: holder, isForced: isForced, blockedMessages: blockedMessages))
+    @inlinable package static func holdRun(execution: Temporal.WorkflowExecution, holder: String = "", isForced: Bool = false, blockedMessages: [Int64] = [], beforeRevision: Int64 = 0) -> Self {
+        .holdRun(.init(execution: execution, holder: holder, isForced: isForced, blockedMessages: blockedMessages, beforeRevision: beforeRevision))
     }
     @inlinable package static func releaseRun(execution: Temporal.WorkflowExecution, importID: String = "", heldMilliseconds: Int64 = 0) -> Self {
         .releaseRun(.init(execution: execution, importID: importID, heldMilliseconds: heldMilliseconds))
     }
-    @inlinable package static func discardRun(execution: Temporal.WorkflowExecution, importID: String = "") -> Self {
-        .discardRun(.init(execution: execution, importID: importID))
+    @inlinable package static func discardRun(execution: Temporal.WorkflowExecution, importID: String = "", heldMilliseconds: Int64 = 0) -> Self {
+        .discardRun(.init(execution: execution, importID: importID, heldMilliseconds: heldMilliseconds))
     }
     @inlinable package static func dropStrays(number: UInt32 = 0, hashRange: HashRange = 0, countedRuns: [LogIndex] = [], otherRuns: [LogIndex] = [], isLast: Bool = false) -> Self {
         .dropStrays(.init(number: number, hashRange: hashRange, countedRuns: countedRuns, otherRuns: otherRuns, isLast: isLast))
@@ -982,5 +990,8 @@ extension ExecutionCommand {
     }
     @inlinable package static func decideAttempt(execution: Temporal.WorkflowExecution? = nil, activityID: String = "", startedIndex: LogIndex = 0, retries: Bool = false, repeatsLastAttempt: Bool = false) -> Self {
         .decideAttempt(.init(execution: execution, activityID: activityID, startedIndex: startedIndex, retries: retries, repeatsLastAttempt: repeatsLastAttempt))
+    }
+    @inlinable package static func setGate(gate: Gate? = nil) -> Self {
+        .setGate(.init(gate: gate))
     }
 }

@@ -17,6 +17,12 @@ extension Imports {
 }
 
 extension Execution {
+    /// The beginning of a hold names its move. 0 stands for any.
+    fileprivate func requireHold(since milliseconds: Int64) throws(ExecutionRejection) {
+        guard milliseconds != 0, milliseconds != hold.current?.heldMilliseconds else { return }
+        throw refusal("is held by a later move: finish or undo that one")
+    }
+
     fileprivate func refusal(_ text: String) -> ExecutionRejection {
         .precondition("workflow '\(request.workflowID)' \(text)")
     }
@@ -53,6 +59,9 @@ extension ExecutionCommand.HoldRun: TransferCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.running(execution)
+        if change.rules.namesMoves, beforeRevision > 0, engine.imports.journal?.gateRevision ?? 0 >= beforeRevision {
+            throw .notReady("a move of namespace '\(engine.scope.name)' has ended since this call was made: try again")
+        }
         if let hold = run.hold.current {
             if hold.stage == .exported, hold.holder.isExactly(holder) { return .done }
             throw run.refusal("is held by an import or by another move: finish that first")
@@ -84,9 +93,7 @@ extension ExecutionCommand.ReleaseRun: TransferCommand {
             reached("a release meets a run that is not held")
             return .done
         }
-        guard heldMilliseconds == 0 || heldMilliseconds == hold.heldMilliseconds else {
-            throw run.refusal("is held by a later move: finish or undo that one")
-        }
+        try run.requireHold(since: heldMilliseconds)
         try engine.imports.requireAuthority(of: importID, over: run, in: .releasing)
         guard importID.isEmpty ? hold.stage != .saved && hold.stage != .undone : hold.stage == .fenced else {
             throw run.refusal("may still run on its source: import it again, or delete it here")
@@ -124,6 +131,7 @@ extension ExecutionCommand.DiscardRun: TransferCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard let run = try? engine.find(execution), !run.state.isDeleted else { return .done }
         guard let hold = run.hold.current else { throw run.refusal("is not held") }
+        if change.rules.namesMoves { try run.requireHold(since: heldMilliseconds) }
         try engine.imports.requireAuthority(of: importID, over: run, in: .discarding)
         guard importID.isEmpty || hold.stage != .failed else {
             throw run.refusal("may have no other copy, so only an operator can delete it")

@@ -91,19 +91,9 @@ extension ExecutionState {
     @inline(__always) package var isBackdated: Bool { transfer?.isBackdated == true }
 }
 
-extension Namespace {
-    /// While this holds, a workflow that does not run here may still run on the source of an import.
-    package var isClosed: Bool { record.journal.map { $0.closesNamespace && $0.holdsRuns } ?? false }
-
-    package func closedRefusal(of workflowID: String) -> String {
-        "namespace '\(name)' is being imported, and workflow '\(workflowID)' does not run here yet: "
-            + "try again after the import"
-    }
-}
-
 extension ExecutionMachine {
     /// Why no command may act on the target now. This is the one place that decides it.
-    func obstacle(to target: Target) -> String? {
+    func obstacle(to target: Target, starting kind: WorkflowKind? = nil) -> String? {
         guard rules.readsStore else { return nil }
         let run = target.name(in: scope.number).flatMap(lookUp).flatMap { $0.namespace === scope ? $0 : nil }
         if let run, run.isHeld {
@@ -111,12 +101,12 @@ extension ExecutionMachine {
             return run.hold.refusal
         }
         guard scope.isClosed, run?.isRunning != true, case .workflow(let id, _) = target else { return nil }
-        return scope.closedRefusal(of: id)
+        return scope.isClosed(for: run?.request.workflowKind ?? kind) ? scope.closedRefusal(of: id) : nil
     }
 
     /// For the workflow that the entry names.
-    package func isUnavailable(_ workflowID: String) -> Bool {
-        obstacle(to: .workflow(id: workflowID, runID: "")) != nil
+    package func isUnavailable(_ workflowID: String, starting kind: WorkflowKind) -> Bool {
+        obstacle(to: .workflow(id: workflowID, runID: ""), starting: kind) != nil
     }
 
     func requireAvailability(for command: ExecutionCommand) throws(ExecutionRejection) {
@@ -125,7 +115,8 @@ extension ExecutionMachine {
         if traits.contains(.passesHoldsIfEnded), target.name(in: scope.number).flatMap(lookUp)?.isRunning == false {
             return
         }
-        if let reason = obstacle(to: target) { throw .unavailable(reason) }
+        let kind: WorkflowKind? = if case .start(let start) = command { start.request.workflowKind } else { nil }
+        if let reason = obstacle(to: target, starting: kind) { throw .unavailable(reason) }
     }
 }
 
@@ -139,8 +130,18 @@ extension Deliveries {
         case .startChild(let child):
             if importedChild(child.workflowID, message, of: sender) != nil { return false }
             // The source may still run a workflow with the child's id.
-            if engine.scope.isClosed, engine.imports.journal?.phase != .releasing { return true }
-        case .signal, .cancel: if engine.scope.isClosed, !receivers.contains(where: \.isRunning) { return true }
+            if engine.scope.isClosed,
+                engine.scope.isClosed(for: (receivers.first?.request ?? child.request).workflowKind),
+                engine.imports.journal?.phase != .releasing
+            {
+                return true
+            }
+        case .signal, .cancel:
+            if engine.scope.isClosed, !receivers.contains(where: \.isRunning),
+                engine.scope.isClosed(for: receivers.first?.request.workflowKind)
+            {
+                return true
+            }
         default: break
         }
         return receivers.contains { $0.isHeld }

@@ -10,17 +10,20 @@ extension ImportJournal {
     /// The source, the query and the notes of an import together.
     static let textByteCountMax = 1 << 20
 
-    package var isUnfinished: Bool { phase != .done && phase != .undone }
+    package var isUnfinished: Bool { phase != .unspecified && phase != .done && phase != .undone }
     /// Whether the import has yet to release or to delete its runs.
     package var holdsRuns: Bool { isUnfinished && phase != .released }
 
     /// What the journal of a shard becomes when it hears that of its home. Nil: the two contradict each other.
     package func following(_ home: Self) -> Self? {
         var next = self
+        let gate = home.gateRevision > gateRevision ? home.gate : gate
+        next.gate = gate
+        if home.id.isEmpty, home.gate != nil { return next }
         if id != home.id {
             guard home.epoch > epoch else { return nil }
             next = home
-            (next.phase, next.deadlineMilliseconds, next.notes) = (.copying, 0, [])
+            (next.phase, next.deadlineMilliseconds, next.notes, next.gate) = (.copying, 0, [], gate)
             next.clearCounts()
         }
         guard let phase = next.phase.following(home.phase) else { return nil }
@@ -78,7 +81,7 @@ struct Imports {
     }
 
     func current(_ epoch: Epoch) throws(ExecutionRejection) -> ImportJournal {
-        guard let journal, journal.epoch == epoch else {
+        guard let journal, journal.epoch == epoch, epoch != 0 else {
             throw .precondition(
                 "another command has taken over the import into namespace '\(engine.scope.name)': let that one finish")
         }
@@ -107,9 +110,10 @@ struct Imports {
         return try save(next)
     }
 
-    fileprivate func save(_ new: ImportJournal) throws(ExecutionRejection) -> ExecutionResult {
+    func save(_ new: ImportJournal) throws(ExecutionRejection) -> ExecutionResult {
         var byteCount = new.source.utf8.count + new.query.utf8.count
         for note in new.notes { byteCount += 32 + note.key.utf8.count + note.value.count }
+        for type in new.gate?.openTypes ?? [] { byteCount += 32 + type.utf8.count }
         guard byteCount <= ImportJournal.textByteCountMax else {
             throw .invalid(
                 "the journal of the import would have \(byteCount) bytes, and may have "
@@ -142,6 +146,11 @@ extension ExecutionCommand.BeginImport: TransferCommand, RunlessCommand {
             throw .namespaceDeprecated(engine.scope.name)
         }
         journal.epoch = Epoch(rawValue: (last?.epoch.rawValue ?? 0) + 1)
+        guard epoch == 0 || epoch == journal.epoch || !change.rules.namesMoves else {
+            throw .precondition(
+                "another command has begun an import into namespace '\(engine.scope.name)': repeat this one")
+        }
+        journal.gate = last?.gate
         return try engine.imports.save(journal)
     }
 }
@@ -154,6 +163,10 @@ extension ExecutionCommand.UpdateImport: TransferCommand, RunlessCommand {
         if phase != .unspecified {
             guard let next = journal.phase.advanced(to: phase) else {
                 throw engine.imports.refusal(to: "enter the phase '\(phase)'")
+            }
+            if journal.phase == .copying, next == .releasing, journal.closesNamespace {
+                journal.gate?.state = .open
+                journal.gate?.revision += 1
             }
             journal.phase = next
         }

@@ -44,7 +44,8 @@ package struct ExportCalls: FeatureCalls {
         workflows.read(.init(workflowID: request.workflowID, runID: request.runID), in: namespace, for: call) { run in
             let check = HoldCheck(of: run, for: holder)
             let command = ExecutionCommand.holdRun(
-                execution: run.execution, holder: holder, isForced: request.isForced, blockedMessages: check.messageIDs)
+                execution: run.execution, holder: holder, isForced: request.isForced, blockedMessages: check.messageIDs,
+                beforeRevision: request.beforeRevision)
             let proceed = { check.ask(workflows, for: call) { hold(command, in: namespace, for: call) } }
             guard run.localParent > 0 else { return proceed() }
             workflows.runs.lookUp(.index(run.localParent), in: namespace, for: call) { parent in

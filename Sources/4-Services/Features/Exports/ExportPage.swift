@@ -145,9 +145,8 @@ final class ExportPage {
         }
         var result = TransferredRun(workflowID: run.request.workflowID, runID: run.state.runID)
         if run.isRunning { result.stage = isOwn ? .exported : run.isHeld ? .failed : .copied }
-        if scope == .held {
-            result.heldMilliseconds = run.state.hold?.heldMilliseconds ?? 0
-        } else {
+        if isOwn { result.heldMilliseconds = run.state.hold?.heldMilliseconds ?? 0 }
+        if scope != .held {
             var description = run.description
             // `DescribeWorkflowExecution` leaves out large details, which the next attempts need.
             if run.isRunning { description.pendingActivities = run.activities.open.map(\.info) }

@@ -25,6 +25,7 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
         calls.serve(Self.begin, on: router)
         calls.serve(Self.get, on: router)
         calls.serve(Self.update, on: router)
+        calls.serve(Self.setGate, on: router)
         calls.serve(Self.list, on: router)
         let intake = RunIntake(workflows, router.admission)
         intake.register(on: router)
@@ -45,7 +46,7 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
         router.serve { (call, request: ResolveHeldRunsRequest) in
             intake.change(request.runs, to: .resolved, in: request.namespaceName, for: call) {
                 request.deletes
-                    ? .discardRun(execution: $0.execution)
+                    ? .discardRun(execution: $0.execution, heldMilliseconds: $0.heldMilliseconds)
                     : .releaseRun(execution: $0.execution, heldMilliseconds: $0.heldMilliseconds)
             }
         }
@@ -62,7 +63,8 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
         }
         let command = ExecutionCommand.beginImport(
             id: node.makeRunID(), source: request.source, query: request.query,
-            closesNamespace: request.closesNamespace, sourceRetentionMilliseconds: request.sourceRetentionMilliseconds)
+            closesNamespace: request.closesNamespace, sourceRetentionMilliseconds: request.sourceRetentionMilliseconds,
+            epoch: request.epoch)
         changeJournal(by: command, for: call)
     }
 
@@ -85,6 +87,13 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
         }
     }
 
+    private func setGate(_ call: any ServiceCall, _ request: SetGateRequest) {
+        let gate = request.gate.map {
+            Gate(revision: $0.revision, state: GateState(rawValue: $0.closure.rawValue), openTypes: $0.openTypes)
+        }
+        changeJournal(by: .setGate(gate: gate), for: call)
+    }
+
     private func changeJournal(by command: ExecutionCommand, for call: any ServiceCall) {
         workflows.dispatcher.propose(command, in: namespace, by: call.principal) { result in
             guard case .success(.journal(let journal)) = result else { return call.respond(to: result) { _ in nil } }
@@ -94,7 +103,14 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
     }
 
     private func report(_ journal: ImportJournal, isChanged: Bool, to call: any ServiceCall) {
-        journals.sum(journal, isChanged: isChanged, for: call) { call.respond(ImportRecord($0, in: namespace)) }
+        journals.sum(journal, isChanged: isChanged, for: call) {
+            var record = ImportRecord($0, in: namespace)
+            if workflows.engine.rules.namesMoves, case let gate = $0.gate ?? Gate() {
+                record.gate = NamespaceGate(
+                    revision: gate.revision, closure: Closure(rawValue: gate.state.rawValue), openTypes: gate.openTypes)
+            }
+            call.respond(record)
+        }
     }
 
     private func list(_ call: any ServiceCall, _ request: ListHeldRunsRequest) {
@@ -132,7 +148,8 @@ extension HeldRun {
         self.init(
             workflowID: run.request.workflowID, runID: run.state.runID,
             stage: HoldStage(rawValue: hold?.stage.rawValue ?? 0), problem: hold?.problem ?? "",
-            parentWorkflowID: parent?.workflowID ?? "", parentRunID: parent?.runID ?? "", eventCount: run.history.count)
+            parentWorkflowID: parent?.workflowID ?? "", parentRunID: parent?.runID ?? "", eventCount: run.history.count,
+            heldMilliseconds: hold?.heldMilliseconds ?? 0)
     }
 
     fileprivate var execution: Temporal.WorkflowExecution { .init(workflowID: workflowID, runID: runID) }

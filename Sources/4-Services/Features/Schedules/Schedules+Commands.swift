@@ -147,7 +147,9 @@ extension Schedules: Scheduler {
             Temporal.WorkflowExecution(workflowID: advance.workflowID), schedule.identity(in: namespace)
         )
         switch isNamed ? schedule.progress.operation : nil {
-        case .some where isLocal && engine.isUnavailable(advance.workflowID): rests = true
+        case .some
+        where isLocal && engine.isUnavailable(advance.workflowID, starting: definition.action.request.workflowKind):
+            rests = true
         case .start(let place) where !isLocal:
             // The run id of a repeated entry is taken.
             if schedule.progress.hasStartedRecently(advance.runID) { break }

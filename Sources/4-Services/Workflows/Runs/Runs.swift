@@ -46,7 +46,8 @@ package final class Runs {
             case .success(let run):
                 // The source of an import may have a newer run than the newest one here.
                 if case .workflow(let id, let runID) = name, run.map({ runID.isEmpty && !$0.isRunning }) ?? true,
-                    let scope = run?.namespace ?? engine.namespaces[namespace], scope.isClosed
+                    let scope = run?.namespace ?? engine.namespaces[namespace],
+                    scope.isClosed(for: run?.request.workflowKind)
                 {
                     return call.failAsUnavailableEverywhere(scope.closedRefusal(of: id))
                 }

@@ -84,7 +84,7 @@ extension TemporalService {
     {
         guard case .success(.refused(.notFound(let reason))) = result, let token,
             let space = engine.namespaces[namespace],
-            space.record.journal != nil
+            space.record.journal?.id.isEmpty == false
         else { return call.succeeded(result) }
         refuse(token, in: space, call, ifOwn: reason)
         return nil
@@ -100,7 +100,7 @@ extension TemporalService {
         {
             return call.fail(.notFound, reason)
         }
-        guard !space.isClosed else {
+        guard !space.isClosed || space.record.journal?.isUnfinished != true else {
             return call.fail(.unavailable, "namespace '\(namespace)' is being imported: try again after the import")
         }
         runs.scan(for: call, of: number) { database throws(StorageError) in

@@ -46,7 +46,7 @@ package final class ExportWriter: @unchecked Sendable {
             var line = RunLine(
                 workflowID: run.workflowID, runID: run.runID, history: run.history, description: run.description,
                 bufferedEvents: run.bufferedEvents)
-            line.isHeld = isMove && run.stage == .exported
+            (line.isHeld, line.heldMilliseconds) = (isMove && run.stage == .exported, run.heldMilliseconds)
             do {
                 if let histories {
                     line.historyFile = "\(Self.safe(run.workflowID))_\(Self.safe(run.runID)).json"

@@ -106,6 +106,9 @@ package final class FileImport {
                 "the unfinished import read another export at this path: put that back, or run \(undo)")
         }
         if target.record.phase == .copying {
+            if target.record.closesNamespace {
+                try await target.setGate { ($0.closure, $0.openTypes) = (.importing, []) }
+            }
             try await target.update(notes: [ImportNote(key: Self.idKey, value: id)])
             try await copy(supply, by: target.importRuns)
             // A parent must not continue without its child.

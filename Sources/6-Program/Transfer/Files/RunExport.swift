@@ -59,6 +59,11 @@ package final class RunExport {
         if isMove {
             try await settings.pauseSchedules(query: query, on: cluster, context)
             try await holdAll(isForced: isForced)
+            if query.isEmpty {
+                // Messages for runs that are yet to be held would wait at a closed gate.
+                try await cluster.setGate { if $0.closure == .open { ($0.closure, $0.openTypes) = (.exporting, []) } }
+                try await holdAll(isForced: isForced)
+            }
             // This reads them again, because a start in another shard may have been in flight at the pause.
             try await settings.pauseSchedules(query: query, on: cluster, context)
         }
@@ -133,6 +138,7 @@ package final class RunExport {
         let clock = context.environment.clock
         var (heldCount, deadline, hasWarned) = (0, Nanoseconds.max, false)
         while true {
+            try await cluster.read()
             let heldBefore = heldCount
             var (foundCount, obstacle) = (0, "clients still start workflows")
             try await pages(.unheld) { page in
@@ -161,7 +167,8 @@ package final class RunExport {
     /// Returns why the run cannot be held yet.
     private func hold(_ run: TransferredRun, isForced: Bool) async throws -> String? {
         let request = HoldRunRequest(
-            namespace: cluster.namespace, query: query, workflowID: run.workflowID, runID: run.runID, isForced: isForced
+            namespace: cluster.namespace, query: query, workflowID: run.workflowID, runID: run.runID,
+            isForced: isForced, beforeRevision: cluster.record.gate.map { $0.revision + 1 } ?? 0
         )
         do {
             try await cluster.call(request, tolerating: [.notFound])
@@ -175,6 +182,12 @@ package final class RunExport {
 
     /// Lets the runs that the move holds, and its schedules, continue.
     package func undo() async throws {
+        try await cluster.read()
+        guard cluster.record.gate?.closure != .exported else {
+            throw TransferFailure(
+                "the move of namespace '\(cluster.namespace)' is finished: move it back from the other cluster")
+        }
+        try await cluster.setGate { if query.isEmpty, $0.closure == .exporting { $0.closure = .open } }
         try await pages(.held) { try await resolve($0.runs, deletes: false) }
         try await NamespaceSettings.resumeSchedules(query: query, on: cluster, context)
     }
@@ -193,6 +206,9 @@ package final class RunExport {
             for run in batch.omitted { fail(run.workflowID, run.runID, run.problem) }
             try await resolve(batch.runs.filter { $0.stage == .fenced }, deletes: true)
         }
+        var isOver = manifest.query.isEmpty && report.problems == 0
+        if isOver { try await pages(.held) { if !$0.runs.isEmpty { isOver = false } } }
+        try await cluster.setGate { if isOver, $0.closure == .exporting { $0.closure = .exported } }
     }
 
     private func resolve(_ runs: [TransferredRun], deletes: Bool) async throws {

@@ -125,7 +125,8 @@ struct RunFiles {
         let isFenced = line.isHeld && manifest?.isMove == true && workflowID.isEmpty
         return TransferredRun(
             workflowID: line.workflowID, runID: line.runID, history: line.history, description: line.description,
-            bufferedEvents: line.bufferedEvents, stage: isFenced ? .fenced : .copied)
+            bufferedEvents: line.bufferedEvents, stage: isFenced ? .fenced : .copied,
+            heldMilliseconds: line.heldMilliseconds)
     }
 
     private func history(in name: String) throws -> [UInt8] {

@@ -68,12 +68,43 @@ package final class ImportTarget: NamespaceClient {
     package func begin(source: String, query: String, closesNamespace: Bool, sourceRetentionMilliseconds: Int64 = 0)
         async throws -> ImportRecord
     {
-        record = try await call(
+        try await change {
             BeginImportRequest(
                 namespace: namespace, source: source, query: query, closesNamespace: closesNamespace,
-                sourceRetentionMilliseconds: sourceRetentionMilliseconds))
+                sourceRetentionMilliseconds: sourceRetentionMilliseconds,
+                epoch: Epoch(rawValue: record.epoch.rawValue + 1))
+        }
         epoch = record.epoch
         return record
+    }
+
+    /// Raises the revision of the gate, which makes the holds that are under way void. Below protocol level 9 it does nothing.
+    package func setGate(_ edit: (inout NamespaceGate) -> Void) async throws {
+        try await change { () -> SetGateRequest? in
+            guard var gate = record.gate else { return nil }
+            edit(&gate)
+            gate.revision += 1
+            return SetGateRequest(namespace: namespace, gate: gate)
+        }
+    }
+
+    /// Closes the namespace until the release of an import, also if that is undone. A closed one keeps its open types.
+    func close(except types: [String] = []) async throws {
+        try await setGate { if $0.closure == .open { ($0.closure, $0.openTypes) = (.importing, types) } }
+    }
+
+    /// Each request names the state that it follows, so a delayed one does nothing. One whose answer was lost is made anew.
+    private func change<Request: MethodRequest>(_ next: () -> Request?) async throws
+    where Request.Answer == ImportRecord {
+        for attempt in 1...5 {
+            try await read()
+            guard let request = next() else { return }
+            guard let answer = try await call(request, tolerating: attempt < 5 ? [.failedPrecondition] : []) else {
+                continue
+            }
+            record = answer
+            return
+        }
     }
 
     package func update(phase: ImportPhase = .unspecified, notes: [ImportNote] = []) async throws {

@@ -323,7 +323,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CLOSE_GROUP = 402,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DOUBT_ATTEMPTS = 403,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_DOUBTING = 404,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DECIDE_ATTEMPT = 405
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DECIDE_ATTEMPT = 405,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_SET_GATE = 406
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -602,6 +603,7 @@ struct  Raftoral__Engine__ExecutionCommand
     Raftoral__Engine__DoubtAttempts *doubt_attempts;
     Raftoral__Engine__EndDoubting *end_doubting;
     Raftoral__Engine__DecideAttempt *decide_attempt;
+    Raftoral__Engine__SetGate *set_gate;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \

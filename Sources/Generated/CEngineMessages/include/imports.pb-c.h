@@ -27,6 +27,8 @@ typedef struct Raftoral__Engine__MarkRun Raftoral__Engine__MarkRun;
 typedef struct Raftoral__Engine__HoldRun Raftoral__Engine__HoldRun;
 typedef struct Raftoral__Engine__ReleaseRun Raftoral__Engine__ReleaseRun;
 typedef struct Raftoral__Engine__DiscardRun Raftoral__Engine__DiscardRun;
+typedef struct Raftoral__Engine__Gate Raftoral__Engine__Gate;
+typedef struct Raftoral__Engine__SetGate Raftoral__Engine__SetGate;
 
 
 /* --- enums --- */
@@ -55,6 +57,13 @@ typedef enum _Raftoral__Engine__JournalPhase {
   RAFTORAL__ENGINE__JOURNAL_PHASE__JOURNAL_PHASE_UNDONE = 7
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__JOURNAL_PHASE)
 } Raftoral__Engine__JournalPhase;
+typedef enum _Raftoral__Engine__GateState {
+  RAFTORAL__ENGINE__GATE_STATE__GATE_STATE_OPEN = 0,
+  RAFTORAL__ENGINE__GATE_STATE__GATE_STATE_IMPORTING = 1,
+  RAFTORAL__ENGINE__GATE_STATE__GATE_STATE_EXPORTING = 2,
+  RAFTORAL__ENGINE__GATE_STATE__GATE_STATE_EXPORTED = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__GATE_STATE)
+} Raftoral__Engine__GateState;
 
 /* --- messages --- */
 
@@ -84,10 +93,14 @@ struct  Raftoral__Engine__ImportJournal
    */
   size_t n_notes;
   Raftoral__Engine__JournalNote **notes;
+  /*
+   * from protocol level 9 on. It outlasts the import, and may precede the first
+   */
+  Raftoral__Engine__Gate *gate;
 };
 #define RAFTORAL__ENGINE__IMPORT_JOURNAL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__import_journal__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__ENGINE__JOURNAL_PHASE__JOURNAL_PHASE_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__ENGINE__JOURNAL_PHASE__JOURNAL_PHASE_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, NULL }
 
 
 struct  Raftoral__Engine__JournalNote
@@ -151,10 +164,14 @@ struct  Raftoral__Engine__BeginImport
    * instead of the other fields: a shard follows this journal of its home
    */
   Raftoral__Engine__ImportJournal *home;
+  /*
+   * not 0: the epoch that it must get. A delayed entry must not begin an import
+   */
+  uint64_t epoch;
 };
 #define RAFTORAL__ENGINE__BEGIN_IMPORT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__begin_import__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, NULL, 0 }
 
 
 struct  Raftoral__Engine__UpdateImport
@@ -242,10 +259,14 @@ struct  Raftoral__Engine__HoldRun
    */
   size_t n_blocked_messages;
   int64_t *blocked_messages;
+  /*
+   * not 0: the gate has yet to reach this revision
+   */
+  int64_t before_revision;
 };
 #define RAFTORAL__ENGINE__HOLD_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__hold_run__descriptor) \
-    , NULL, (char *)protobuf_c_empty_string, 0, 0,NULL }
+    , NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0 }
 
 
 struct  Raftoral__Engine__ReleaseRun
@@ -277,10 +298,40 @@ struct  Raftoral__Engine__DiscardRun
    * likewise
    */
   char *import_id;
+  /*
+   * likewise
+   */
+  int64_t held_milliseconds;
 };
 #define RAFTORAL__ENGINE__DISCARD_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__discard_run__descriptor) \
-    , NULL, (char *)protobuf_c_empty_string }
+    , NULL, (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * As `NamespaceGate` in proto/transfer.proto.
+ */
+struct  Raftoral__Engine__Gate
+{
+  ProtobufCMessage base;
+  int64_t revision;
+  Raftoral__Engine__GateState state;
+  size_t n_open_types;
+  char **open_types;
+};
+#define RAFTORAL__ENGINE__GATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__gate__descriptor) \
+    , 0, RAFTORAL__ENGINE__GATE_STATE__GATE_STATE_OPEN, 0,NULL }
+
+
+struct  Raftoral__Engine__SetGate
+{
+  ProtobufCMessage base;
+  Raftoral__Engine__Gate *gate;
+};
+#define RAFTORAL__ENGINE__SET_GATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__set_gate__descriptor) \
+    , NULL }
 
 
 /* Raftoral__Engine__ImportJournal methods */
@@ -492,6 +543,44 @@ Raftoral__Engine__DiscardRun *
 void   raftoral__engine__discard_run__free_unpacked
                      (Raftoral__Engine__DiscardRun *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__Gate methods */
+void   raftoral__engine__gate__init
+                     (Raftoral__Engine__Gate         *message);
+size_t raftoral__engine__gate__get_packed_size
+                     (const Raftoral__Engine__Gate   *message);
+size_t raftoral__engine__gate__pack
+                     (const Raftoral__Engine__Gate   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__gate__pack_to_buffer
+                     (const Raftoral__Engine__Gate   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__Gate *
+       raftoral__engine__gate__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__gate__free_unpacked
+                     (Raftoral__Engine__Gate *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__SetGate methods */
+void   raftoral__engine__set_gate__init
+                     (Raftoral__Engine__SetGate         *message);
+size_t raftoral__engine__set_gate__get_packed_size
+                     (const Raftoral__Engine__SetGate   *message);
+size_t raftoral__engine__set_gate__pack
+                     (const Raftoral__Engine__SetGate   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__set_gate__pack_to_buffer
+                     (const Raftoral__Engine__SetGate   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__SetGate *
+       raftoral__engine__set_gate__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__set_gate__free_unpacked
+                     (Raftoral__Engine__SetGate *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Engine__ImportJournal_Closure)
@@ -527,6 +616,12 @@ typedef void (*Raftoral__Engine__ReleaseRun_Closure)
 typedef void (*Raftoral__Engine__DiscardRun_Closure)
                  (const Raftoral__Engine__DiscardRun *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__Gate_Closure)
+                 (const Raftoral__Engine__Gate *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__SetGate_Closure)
+                 (const Raftoral__Engine__SetGate *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -535,6 +630,7 @@ typedef void (*Raftoral__Engine__DiscardRun_Closure)
 
 extern const ProtobufCEnumDescriptor    raftoral__engine__run_stage__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__journal_phase__descriptor;
+extern const ProtobufCEnumDescriptor    raftoral__engine__gate_state__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__import_journal__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__journal_note__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__run_transfer__descriptor;
@@ -546,6 +642,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__mark_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__hold_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__release_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__discard_run__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__gate__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__set_gate__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -145,10 +145,14 @@ struct  Raftoral__Engine__ImportSchedule
   int64_t cursor_seconds;
   Raftoral__Engine__ScheduledRun *running;
   Raftoral__Engine__ScheduleOutcome *outcome;
+  /*
+   * from protocol level 9 on
+   */
+  int64_t waiting_count;
 };
 #define RAFTORAL__ENGINE__IMPORT_SCHEDULE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__import_schedule__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL}, NULL, NULL, 0, NULL, NULL }
+    , (char *)protobuf_c_empty_string, {0,NULL}, NULL, NULL, 0, NULL, NULL, 0 }
 
 
 /*

@@ -141,10 +141,14 @@ struct  Raftoral__HoldRunRequest
    * false: the call fails with FAILED_PRECONDITION while a worker has a task of the run
    */
   protobuf_c_boolean is_forced;
+  /*
+   * not 0: it fails likewise once the gate has this revision. An undo raises that
+   */
+  int64_t before_revision;
 };
 #define RAFTORAL__HOLD_RUN_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__hold_run_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Raftoral__HoldRunResponse

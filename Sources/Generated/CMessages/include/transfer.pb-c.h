@@ -17,6 +17,8 @@ PROTOBUF_C__BEGIN_DECLS
 
 typedef struct Raftoral__TransferredRun Raftoral__TransferredRun;
 typedef struct Raftoral__ImportRecord Raftoral__ImportRecord;
+typedef struct Raftoral__NamespaceGate Raftoral__NamespaceGate;
+typedef struct Raftoral__SetGateRequest Raftoral__SetGateRequest;
 typedef struct Raftoral__ImportNote Raftoral__ImportNote;
 typedef struct Raftoral__BeginImportRequest Raftoral__BeginImportRequest;
 typedef struct Raftoral__GetImportRequest Raftoral__GetImportRequest;
@@ -95,6 +97,19 @@ typedef enum _Raftoral__ImportPhase {
   RAFTORAL__IMPORT_PHASE__IMPORT_PHASE_UNDONE = 7
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__IMPORT_PHASE)
 } Raftoral__ImportPhase;
+typedef enum _Raftoral__Closure {
+  RAFTORAL__CLOSURE__CLOSURE_OPEN = 0,
+  /*
+   * also after an undo
+   */
+  RAFTORAL__CLOSURE__CLOSURE_IMPORTING = 1,
+  RAFTORAL__CLOSURE__CLOSURE_EXPORTING = 2,
+  /*
+   * the move is finished, so its undo opens nothing
+   */
+  RAFTORAL__CLOSURE__CLOSURE_EXPORTED = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__CLOSURE)
+} Raftoral__Closure;
 typedef enum _Raftoral__ImportOutcome {
   RAFTORAL__IMPORT_OUTCOME__IMPORT_OUTCOME_UNSPECIFIED = 0,
   RAFTORAL__IMPORT_OUTCOME__IMPORT_OUTCOME_ENDED = 1,
@@ -150,7 +165,7 @@ struct  Raftoral__TransferredRun
    */
   char *source_namespace;
   /*
-   * in an export of the scope HELD: when the hold began
+   * of a run that the move holds: when the hold began
    */
   int64_t held_milliseconds;
 };
@@ -192,10 +207,44 @@ struct  Raftoral__ImportRecord
   int64_t released_count;
   size_t n_notes;
   Raftoral__ImportNote **notes;
+  /*
+   * absent below protocol level 9
+   */
+  Raftoral__NamespaceGate *gate;
 };
 #define RAFTORAL__IMPORT_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__import_record__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__IMPORT_PHASE__IMPORT_PHASE_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, RAFTORAL__IMPORT_PHASE__IMPORT_PHASE_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, NULL }
+
+
+/*
+ * Keeps a namespace closed while its workflows run on the other side of a move. The release of a closing import opens it.
+ */
+struct  Raftoral__NamespaceGate
+{
+  ProtobufCMessage base;
+  int64_t revision;
+  Raftoral__Closure closure;
+  /*
+   * workflow types that work while the gate or an import closes the namespace
+   */
+  size_t n_open_types;
+  char **open_types;
+};
+#define RAFTORAL__NAMESPACE_GATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__namespace_gate__descriptor) \
+    , 0, RAFTORAL__CLOSURE__CLOSURE_OPEN, 0,NULL }
+
+
+struct  Raftoral__SetGateRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  Raftoral__NamespaceGate *gate;
+};
+#define RAFTORAL__SET_GATE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__set_gate_request__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
 
 
 /*
@@ -223,10 +272,14 @@ struct  Raftoral__BeginImportRequest
   char *query;
   protobuf_c_boolean closes_namespace;
   int64_t source_retention_milliseconds;
+  /*
+   * not 0: the call fails with FAILED_PRECONDITION unless it gets this epoch
+   */
+  uint64_t epoch;
 };
 #define RAFTORAL__BEGIN_IMPORT_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__begin_import_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Raftoral__GetImportRequest
@@ -377,7 +430,7 @@ struct  Raftoral__HeldRun
   char *parent_run_id;
   int64_t event_count;
   /*
-   * of a TransferredRun. Unless it is 0, a release ends only that hold
+   * of a TransferredRun. Unless it is 0, a release or a deletion ends only that hold
    */
   int64_t held_milliseconds;
 };
@@ -507,10 +560,14 @@ struct  Raftoral__ImportScheduleRequest
    * temporal.api.failure.v1.Failure
    */
   ProtobufCBinaryData last_failure;
+  /*
+   * of the times after the cursor that had come. The catch-up window does not apply to them
+   */
+  int64_t waiting_count;
 };
 #define RAFTORAL__IMPORT_SCHEDULE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__import_schedule_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, {0,NULL} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, {0,NULL}, 0 }
 
 
 struct  Raftoral__ImportVersionQueueRequest
@@ -576,6 +633,44 @@ Raftoral__ImportRecord *
                       const uint8_t       *data);
 void   raftoral__import_record__free_unpacked
                      (Raftoral__ImportRecord *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__NamespaceGate methods */
+void   raftoral__namespace_gate__init
+                     (Raftoral__NamespaceGate         *message);
+size_t raftoral__namespace_gate__get_packed_size
+                     (const Raftoral__NamespaceGate   *message);
+size_t raftoral__namespace_gate__pack
+                     (const Raftoral__NamespaceGate   *message,
+                      uint8_t             *out);
+size_t raftoral__namespace_gate__pack_to_buffer
+                     (const Raftoral__NamespaceGate   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__NamespaceGate *
+       raftoral__namespace_gate__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__namespace_gate__free_unpacked
+                     (Raftoral__NamespaceGate *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__SetGateRequest methods */
+void   raftoral__set_gate_request__init
+                     (Raftoral__SetGateRequest         *message);
+size_t raftoral__set_gate_request__get_packed_size
+                     (const Raftoral__SetGateRequest   *message);
+size_t raftoral__set_gate_request__pack
+                     (const Raftoral__SetGateRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__set_gate_request__pack_to_buffer
+                     (const Raftoral__SetGateRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SetGateRequest *
+       raftoral__set_gate_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__set_gate_request__free_unpacked
+                     (Raftoral__SetGateRequest *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__ImportNote methods */
 void   raftoral__import_note__init
@@ -965,6 +1060,12 @@ typedef void (*Raftoral__TransferredRun_Closure)
 typedef void (*Raftoral__ImportRecord_Closure)
                  (const Raftoral__ImportRecord *message,
                   void *closure_data);
+typedef void (*Raftoral__NamespaceGate_Closure)
+                 (const Raftoral__NamespaceGate *message,
+                  void *closure_data);
+typedef void (*Raftoral__SetGateRequest_Closure)
+                 (const Raftoral__SetGateRequest *message,
+                  void *closure_data);
 typedef void (*Raftoral__ImportNote_Closure)
                  (const Raftoral__ImportNote *message,
                   void *closure_data);
@@ -1048,6 +1149,10 @@ struct Raftoral__ImportService_Service
                         const Raftoral__UpdateImportRequest *input,
                         Raftoral__ImportRecord_Closure closure,
                         void *closure_data);
+  void (*set_gate)(Raftoral__ImportService_Service *service,
+                   const Raftoral__SetGateRequest *input,
+                   Raftoral__ImportRecord_Closure closure,
+                   void *closure_data);
   void (*import_runs)(Raftoral__ImportService_Service *service,
                       const Raftoral__ImportRunsRequest *input,
                       Raftoral__ImportRunsResponse_Closure closure,
@@ -1092,6 +1197,7 @@ void raftoral__import_service__init (Raftoral__ImportService_Service *service,
       function_prefix__ ## begin_import,\
       function_prefix__ ## get_import,\
       function_prefix__ ## update_import,\
+      function_prefix__ ## set_gate,\
       function_prefix__ ## import_runs,\
       function_prefix__ ## mark_runs,\
       function_prefix__ ## list_held_runs,\
@@ -1116,6 +1222,10 @@ void raftoral__import_service__update_import(ProtobufCService *service,
                                              const Raftoral__UpdateImportRequest *input,
                                              Raftoral__ImportRecord_Closure closure,
                                              void *closure_data);
+void raftoral__import_service__set_gate(ProtobufCService *service,
+                                        const Raftoral__SetGateRequest *input,
+                                        Raftoral__ImportRecord_Closure closure,
+                                        void *closure_data);
 void raftoral__import_service__import_runs(ProtobufCService *service,
                                            const Raftoral__ImportRunsRequest *input,
                                            Raftoral__ImportRunsResponse_Closure closure,
@@ -1153,9 +1263,12 @@ void raftoral__import_service__import_version_queue(ProtobufCService *service,
 
 extern const ProtobufCEnumDescriptor    raftoral__hold_stage__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__import_phase__descriptor;
+extern const ProtobufCEnumDescriptor    raftoral__closure__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__import_outcome__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__import_record__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__namespace_gate__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__set_gate_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__import_note__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__begin_import_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_import_request__descriptor;

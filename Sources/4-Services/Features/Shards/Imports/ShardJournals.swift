@@ -44,7 +44,7 @@ struct ShardJournals {
         _ journal: ImportJournal, isChanged: Bool, for call: any ServiceCall, _ body: @escaping (ImportJournal) -> Void
     ) {
         // A frozen namespace may be spread, too.
-        guard !journal.id.isEmpty,
+        guard !journal.id.isEmpty || journal.gate != nil,
             workflows.engine.namespaces[namespace]?.isSpread ?? workflows.engine.hasMoved(namespace)
         else { return body(journal) }
         sync(with: isChanged ? journal : nil, for: call) { call.accept(ofPeer: $0).map { body(journal.summing($0)) } }
@@ -96,7 +96,7 @@ struct ShardJournals {
         workflows.read(for: call) { engine in
             guard let shard = engine.namespaces[namespace] else { return call.failAsMoved() }
             let own = shard.record.journal ?? ImportJournal()
-            guard !home.id.isEmpty, !shard.isHome, own.following(home) != own else {
+            guard !home.id.isEmpty || home.gate != nil, !shard.isHome, own.following(home) != own else {
                 return call.respond(SyncImportResponse(journal: own.withoutNotes.encoded()))
             }
             workflows.execute(.beginImport(home: home), in: namespace, for: call) { result in
@@ -127,6 +127,8 @@ extension ImportJournal {
         sum.heldCount = parts.reduce(0) { $0 &+ $1.heldCount }
         sum.releasedCount = parts.reduce(0) { $0 &+ $1.releasedCount }
         sum.deadlineMilliseconds = parts.map(\.deadlineMilliseconds).filter { $0 > 0 }.min() ?? 0
+        // A recovery may have cost the home a revision.
+        sum.gate = shards.reduce(self) { $1.gateRevision > $0.gateRevision ? $1 : $0 }.gate
         return sum
     }
 }

@@ -8,6 +8,8 @@ import RaftoralTemporalMessages
 package final class FileImport {
     /// The note of the journal that tells an export from another one under the same path.
     private static let idKey = "export"
+    private static let lossProblem =
+        "the cluster has lost runs that it had taken, as by the recovery of a group: repeat the command"
 
     private let target: ImportTarget
     private let context: TransferContext
@@ -111,6 +113,10 @@ package final class FileImport {
             }
             try await target.update(notes: [ImportNote(key: Self.idKey, value: id)])
             try await copy(supply, by: target.importRuns)
+            try await target.read()
+            if target.record.endedCount < report.ended || !isRepetition && target.record.heldCount < report.running {
+                report.add(.missing, Self.lossProblem)
+            }
             // A parent must not continue without its child.
             guard settings == nil || report.problemCount == 0 else {
                 (report.outcome, report.held, report.running) = (.stopped, report.held + report.running, 0)
@@ -124,6 +130,7 @@ package final class FileImport {
         if let settings { try await ScheduleMove(settings, target: target, context).resume(from: nil) }
         try await target.update(phase: .done)
         let record = target.record
+        if !isRepetition, record.releasedCount < report.running { report.add(.missing, Self.lossProblem) }
         (report.running, report.ended, report.held) = (
             Int(record.releasedCount), Int(record.endedCount), Int(record.heldCount)
         )

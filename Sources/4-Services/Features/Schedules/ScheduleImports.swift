@@ -33,7 +33,8 @@ extension ScheduleCalls {
             scheduleID: request.scheduleID, conflictToken: original.conflictToken, state: original.schedule?.state,
             info: original.info, cursorSeconds: request.cursorSeconds,
             running: running.map { ScheduledRun(workflowID: $0.workflowID, firstRunID: $0.runID) },
-            outcome: ScheduleOutcome(result: request.lastResult, failure: request.lastFailure))
+            outcome: ScheduleOutcome(result: request.lastResult, failure: request.lastFailure),
+            waitingCount: request.waitingCount)
         workflows.execute(.importSchedule(command), in: request.namespaceName, for: call)
     }
 }
@@ -61,6 +62,22 @@ extension FilterSyntax.Comparison {
 }
 
 extension ScheduleProgress {
+    /// The original had accepted these times, so the catch-up window does not apply.
+    fileprivate mutating func takeWaiting(_ count: Int64, _ times: inout ScheduleTimes, at now: Int64) {
+        var leftCount = min(count, Int64(Self.bufferedCountMax))
+        times.leftStepCount = 10 * ScheduleTimes.stepCountMax
+        while leftCount > 0, nextMilliseconds > 0, nextMilliseconds <= now, times.leftStepCount > 0 {
+            if nextSeconds > 0 {
+                leftCount -= 1
+                admit(
+                    .init(
+                        nominalSeconds: nextSeconds, dueMilliseconds: nextMilliseconds, overlap: policies.overlapPolicy),
+                    capacity: Self.bufferedCountMax)
+            }
+            seek(after: max(cursorSeconds, nextSeconds), &times)
+        }
+    }
+
     /// An imported run of another shard reports its release, by which it counts as running, and later its end.
     fileprivate func hasHeardEnd(of run: ScheduledRun) -> Bool {
         running == nil && remote?.heard.contains { $0.firstRunID == run.firstRunID } == true
@@ -73,6 +90,14 @@ extension Schedules {
         (senders[namespace.number] ?? [:]).values.ordered().compactMap { self[$0] }.first {
             $0.progress.state.paused && $0.progress.order?.action != nil
         }?.id
+    }
+
+    /// An application that has been switched must not activate a copy while its original may act.
+    func requireHandover(of schedule: Schedule, _ entry: ScheduleEntry) throws(ExecutionRejection) {
+        guard rules.handsOverSchedules, schedule.progress.state.isWaiting,
+            entry.namespace.record.journal?.isUnfinished == true
+        else { return }
+        throw .unavailable("schedule '\(schedule.id)' is being imported: try again after the import")
     }
 
     /// The conflict token makes a repeated entry fail, which would otherwise set the cursor back.
@@ -109,6 +134,7 @@ extension Schedules {
             var times = old.times(old.definition.spec, engine.zones, rules)
             progress.pauses = []
             progress.seek(after: Temporal.Timestamp(seconds: moved.cursorSeconds).scheduleSeconds, &times)
+            if rules.handsOverSchedules { progress.takeWaiting(moved.waitingCount, &times, at: entry.milliseconds) }
         }
         progress.revision += 1
         progress.settle(at: entry.milliseconds, rules)

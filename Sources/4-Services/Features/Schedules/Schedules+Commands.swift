@@ -17,6 +17,7 @@ extension Schedules: Scheduler {
         case .patchSchedule(let patch):
             var schedule = try find(patch.scheduleID, entry)
             guard schedule.progress.remember(patch.requestID) else { return }
+            try requireHandover(of: schedule, entry)
             if isOverfull { try requireRoom(for: patch.patch.backfillRequest.count) }
             var times = schedule.times(schedule.definition.spec, engine.zones, rules)
             try schedule.progress.apply(patch.patch, at: entry.milliseconds, &times, capacity: bufferCapacity)
@@ -73,6 +74,7 @@ extension Schedules: Scheduler {
             throw .precondition(
                 "schedule '\(schedule.id)' has changed since its conflict token was read: read it again")
         }
+        if !update.state.isWaiting { try requireHandover(of: schedule, entry) }
         let old = schedule.definition
         var definition = try checked(update.definition, of: schedule.id, engine)
         definition.memo = definition.memo ?? old.memo

@@ -50,7 +50,7 @@ package struct Cutover {
         }
         if isUnfinished {
             try await target.release()
-            try await schedules.resume(from: source)
+            for loss in try await schedules.resume(from: source) { sides.report.add(.setting, loss) }
             for difference in try await settings.differences(on: target) { sides.report.add(.setting, difference) }
         }
         try await compare()

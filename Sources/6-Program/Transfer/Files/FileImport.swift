@@ -127,7 +127,11 @@ package final class FileImport {
             }
         }
         try await target.release()
-        if let settings { try await ScheduleMove(settings, target: target, context).resume(from: nil) }
+        if let settings {
+            for loss in try await ScheduleMove(settings, target: target, context).resume(from: nil) {
+                report.add(.setting, loss)
+            }
+        }
         try await target.update(phase: .done)
         let record = target.record
         if !isRepetition, record.releasedCount < report.running { report.add(.missing, Self.lossProblem) }

@@ -15,7 +15,7 @@ extension NamespaceSettings {
             guard schedule.state.paused, isOld else { return false }
             return try await SourceSchedule.read(schedule.id, on: target) == nil
         }
-        deletedScheduleIDs = zip(schedules, areDeleted).filter { $0.1 }.map { $0.0.id }
+        let deletedScheduleIDs = zip(schedules, areDeleted).filter { $0.1 }.map { $0.0.id }
         schedules = zip(schedules, areDeleted).filter { !$0.1 }.map { $0.0 }
         warnings += deletedScheduleIDs.map { "schedule '\($0)' is paused on the source, and is not copied again" }
     }

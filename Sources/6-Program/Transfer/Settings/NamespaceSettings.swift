@@ -25,8 +25,6 @@ package struct NamespaceSettings {
     package var isFromFile = false
     /// The target's retention, description and data stay as they are.
     var leavesNamespace = false
-    /// The schedules that have moved, and have been deleted on the target since.
-    var deletedScheduleIDs: [String] = []
 
     package var retentionMilliseconds: Int64 { namespace.retentionMilliseconds }
 

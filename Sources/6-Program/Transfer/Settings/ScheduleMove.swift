@@ -14,13 +14,11 @@ package struct ScheduleMove {
     private static let attemptCount = 5
 
     private let schedules: [SourceSchedule]
-    private let deletedIDs: [String]
     private let target: ImportTarget
     private let context: TransferContext
 
     package init(_ settings: NamespaceSettings, target: ImportTarget, _ context: TransferContext) {
         (schedules, self.target, self.context) = (settings.schedules, target, context)
-        deletedIDs = settings.deletedScheduleIDs
     }
 
     package func pause(on source: any NamespaceClient) async throws {
@@ -32,20 +30,18 @@ package struct ScheduleMove {
         }
     }
 
-    /// The runs must be released. Without a source, the originals are as the settings have them.
-    package func resume(from source: (any NamespaceClient)?) async throws {
+    /// The runs must be released. Without a source, the originals are as the settings have them. Returns what stays behind.
+    package func resume(from source: (any NamespaceClient)?) async throws -> [String] {
+        let mover = source == nil ? Self.export(target.record.query) : target.record.id
+        var losses: [String] = []
         try await context.each(schedules, showing: "Resuming schedules") { schedule in
-            guard let source else {
-                return try await takeOver(from: schedule, pausedBy: Self.export(target.record.query))
-            }
-            guard let original = try await SourceSchedule.read(schedule.id, on: source) else { return }
-            try await takeOver(from: original, pausedBy: target.record.id)
+            let found: SourceSchedule? =
+                if let source { try await SourceSchedule.read(schedule.id, on: source) } else { schedule }
+            guard let original = found else { return }
+            try await takeOver(from: original, pausedBy: mover)
+            if let loss = original.loss(at: original.pause(by: mover)?.cursor) { losses.append(loss) }
         }
-        guard let source, target.record.query.isEmpty else { return }
-        let known = Set(schedules.map(\.id) + deletedIDs)
-        for id in (try? await SourceSchedule.ids(on: source)) ?? [] where !known.contains(id) {
-            context.reporter.warn("schedule '\(id)' is new on the source: repeat the import to move it")
-        }
+        return losses
     }
 
     private func takeOver(from original: SourceSchedule, pausedBy mover: String) async throws {
@@ -78,7 +74,8 @@ package struct ScheduleMove {
         var request = ImportScheduleRequest(namespace: target.namespace, scheduleID: original.id)
         var (state, info) = (original.state, original.info)
         if let pause = original.pause(by: mover) {
-            (state.paused, state.notes, request.cursorSeconds) = (false, pause.notes, pause.cursorSeconds)
+            (state.paused, state.notes, request.cursorSeconds) = (false, pause.notes, pause.cursor.seconds)
+            request.waitingCount = pause.cursor.waitingCount
         }
         let policies = original.description.schedule?.policies ?? .init()
         var last: Temporal.WorkflowExecutionInfo?

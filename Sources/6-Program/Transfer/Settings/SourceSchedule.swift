@@ -1,3 +1,4 @@
+import RaftoralEngine
 import RaftoralBase
 import RaftoralMessages
 import RaftoralOperatorMessages
@@ -7,8 +8,6 @@ import RaftoralTransport
 
 /// A schedule as a server has described it.
 package struct SourceSchedule {
-    /// A copy has these notes until it takes over from its original.
-    private static let waitingNotes = "Paused by raftoral import: the original may still be active"
     /// How long an import waits until the source shows a schedule as paused.
     static let pauseSecondsMax: UInt64 = 60
 
@@ -17,11 +16,11 @@ package struct SourceSchedule {
 
     var state: Temporal.ScheduleState { description.schedule?.state ?? .init() }
     var info: Temporal.ScheduleInfo { description.info ?? .init() }
-    var isWaiting: Bool { state.paused && state.notes == Self.waitingNotes }
+    var isWaiting: Bool { state.isWaiting }
 
     var waitingCopy: Temporal.Schedule {
         var (copy, state) = (description.schedule ?? .init(), state)
-        (state.paused, state.notes) = (true, Self.waitingNotes)
+        (state.paused, state.notes) = (true, Temporal.ScheduleState.waitingNotes)
         copy.state = state
         return copy
     }
@@ -64,20 +63,36 @@ package struct SourceSchedule {
 
     // MARK: - The pause of a move
 
+    /// How far an active schedule has come.
+    struct Cursor {
+        /// The nominal time up to which it has nothing left to do.
+        var seconds: Int64
+        /// The times after that which wait for a run to end.
+        var waitingCount: Int64 = 0
+        /// The waiting triggers and backfills, which the API does not show.
+        var hiddenCount: Int64 = 0
+
+        var text: String {
+            waitingCount == 0 && hiddenCount == 0
+                ? "\(seconds)" : "\(seconds), with \(waitingCount) + \(hiddenCount) waiting"
+        }
+    }
+
     /// The notes of the pause record that the schedule was active, and how far it had come. One call both pauses and records, so no
     /// crash separates the two.
     private static func mark(of mover: String) -> String { "Moved by raftoral (\(mover)) after Unix time " }
 
     /// Returns nil unless `mover` has paused it. `notes` are those from before the pause.
-    func pause(by mover: String) -> (cursorSeconds: Int64, notes: String)? {
+    func pause(by mover: String) -> (cursor: Cursor, notes: String)? {
         let mark = Self.mark(of: mover)
         guard state.paused, state.notes.hasPrefix(mark) else { return nil }
         let rest = state.notes.dropFirst(mark.count)
         let digits = rest.prefix { $0 != "." }
-        guard let seconds = Int64(digits) else { return nil }
+        guard var cursor = Cursor(text: digits) else { return nil }
         // It may have acted between the look and the pause. A backfill of future times does not count.
         let acted = info.recentActions.map { min($0.scheduleTime?.seconds ?? 0, $0.actualTime?.seconds ?? 0) }
-        return (max(seconds, acted.max() ?? 0), String(rest.dropFirst(digits.count + 2)))
+        cursor.seconds = max(cursor.seconds, acted.max() ?? 0)
+        return (cursor, String(rest.dropFirst(digits.count + 2)))
     }
 
     /// Returns the schedule once it is paused, or nil if it is gone.
@@ -89,9 +104,9 @@ package struct SourceSchedule {
         let seconds = clock.wallMilliseconds / 1_000
         var found = try await read(id, on: server)
         guard let active = found, !active.state.paused else { return found }
-        let cursor = try await active.cursor(at: seconds, on: server, context)
+        let cursor = try await active.cursor(at: seconds, on: server)
         // Temporal takes 1,000 bytes.
-        let notes = mark(of: mover) + "\(cursor). " + shortened(active.state.notes, byteCountMax: 880)
+        let notes = mark(of: mover) + "\(cursor.text). " + shortened(active.state.notes, byteCountMax: 860)
         try await active.patch(.init(pause: notes), on: server, context)
         let deadline = clock.now + .seconds(pauseSecondsMax)
         while clock.now < deadline {
@@ -124,26 +139,35 @@ package struct SourceSchedule {
             tolerating: [.notFound])
     }
 
-    /// The nominal time up to which the active schedule has nothing left to do. Its next time tells that by the server's own clock.
-    private func cursor(at now: Int64, on server: any NamespaceClient, _ context: TransferContext) async throws -> Int64
-    {
+    /// Its next time tells that by the server's own clock.
+    func cursor(at now: Int64, on server: any NamespaceClient) async throws -> Cursor {
         let jitter = description.schedule?.spec?.jitter ?? .init()
         let next = info.futureActionTimes.first.map { $0.seconds &- jitter.seconds &- 1 }
         let reached = max(min(next ?? now, now), info.createTime?.seconds ?? 0)
-        guard info.bufferSize > 0, let last = info.recentActions.last else { return reached }
+        guard info.bufferSize > 0, let last = info.recentActions.last else { return Cursor(seconds: reached) }
         // The API only counts the actions that wait for a run to end. They follow the last one, unless a backfill has made them.
         let request = Temporal.ListScheduleMatchingTimesRequest(
             namespace: server.namespace, scheduleID: id, startTime: last.scheduleTime, endTime: .init(seconds: reached))
-        let count = try await server.call(request).startTime.count
+        let count = Int64(try await server.call(request).startTime.count)
         // The list ends after 1,000 times.
         let isBacklog = count <= info.bufferSize && count < 1_000
-        if count == 0 || !isBacklog && info.bufferSize > 1 {
-            context.reporter.warn(
-                "schedule '\(id)' has \(info.bufferSize) waiting actions: repeat its triggers and backfills after the move"
-            )
-        }
-        if isBacklog { return last.scheduleTime?.seconds ?? reached }
-        return last.actualTime?.seconds ?? reached
+        let waitingCount = isBacklog ? count : 1
+        return Cursor(
+            seconds: (isBacklog ? last.scheduleTime : last.actualTime)?.seconds ?? reached, waitingCount: waitingCount,
+            hiddenCount: info.bufferSize - waitingCount)
+    }
+
+    func loss(at cursor: Cursor?) -> String? {
+        guard let count = cursor?.hiddenCount, count > 0 else { return nil }
+        return "schedule '\(id)' has \(count) waiting actions that do not move: repeat its triggers and backfills here"
+    }
+}
+
+extension SourceSchedule.Cursor {
+    fileprivate init?(text: Substring) {
+        let numbers = text.split { !$0.isNumber }.compactMap { Int64($0) } + [0, 0]
+        guard numbers.count > 2 else { return nil }
+        self.init(seconds: numbers[0], waitingCount: numbers[1], hiddenCount: numbers[2])
     }
 }
 

@@ -26,7 +26,8 @@ extension Finding {
             problem: WorkflowProblem(
                 reason: .import, namespace: namespace.name, count: 1,
                 summary: "The import from \(journal.source.shortened(to: 300))\(query) is unfinished.\(closed)",
-                remedy: "If 'raftoral import\(isUndoing ? " --undo" : "")' no longer runs, repeat it.\(warning ?? "")",
+                remedy:
+                    "If 'raftoral import\(isUndoing ? " --undo" : "")' no longer runs, repeat it. With --status it shows the next phase.\(warning ?? "")",
                 sinceMilliseconds: journal.beganMilliseconds, query: Explanation.query([.held]),
                 deadlineMilliseconds: deadline ?? 0))
     }

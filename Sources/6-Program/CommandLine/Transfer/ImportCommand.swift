@@ -4,6 +4,8 @@ import RaftoralBase
 import RaftoralClientCommands
 import RaftoralTransfer
 
+extension CutoverOptions.Phase: Choice {}
+
 struct ImportCommand: ClientCommand {
     static let info = CommandInfo(
         name: "import",
@@ -26,6 +28,23 @@ struct ImportCommand: ClientCommand {
     @Flag(help: "Only read, and report the obstacles and the expected pause.") var check = false
     @Flag("--yes -y", help: "Do not ask for confirmation.") var yes = false
     @Flag(help: "Do not wait for the source's workers and their attempts.") var force = false
+    @Option(help: "Run only one phase of a move from Temporal.") var phase: CutoverOptions.Phase?
+    @Flag(help: "Show where the move into the namespace stands.") var status = false
+    @Flag(help: "Open a namespace that an undone import, or a move to another cluster, has left closed.") var open =
+        false
+    @Flag(help: "Move running workflows into a namespace with another name, which can break them.") var allowRename =
+        false
+    @Option(help: "An activity type that clients complete. Its attempts move as started. May be repeated.")
+    var asyncActivity: [String] = []
+    @Option(
+        help: .duration(
+            "Terminate nothing until no worker has polled for this long. Default: 70s, or 0 after a question."),
+        transform: TimeSpan.precise)
+    var quietTime: TimeSpan?
+    @Option(
+        help: .duration("The longest wait for attempts, clients and lists in the pause. Default: 10m."),
+        transform: TimeSpan.precise)
+    var wait: TimeSpan?
     @Flag(help: "Give up an unfinished import, and resume its runs on the source.") var undo = false
     @Option(help: "Act on the runs that have stayed held.") var held: HeldRunsAction?
     @Flag(help: "The same as --output json.") var json = false
@@ -37,14 +56,18 @@ struct ImportCommand: ClientCommand {
     private var server: HostPort? { from.contains("/") || access(from, F_OK) == 0 ? nil : HostPort(from) }
 
     func validate() throws {
-        guard [check, undo, held != nil].count(where: { $0 }) <= 1 else {
-            throw UsageError("Give only one of --check, --undo and --held.")
+        guard [check || undo, held != nil, phase != nil, status, open].count(where: { $0 }) <= 1 else {
+            throw UsageError("Give only one of --check or --undo, --phase, --status, --open and --held.")
         }
         guard workflowID != "" else { throw UsageError("--workflow-id is empty.") }
         if held != nil {
             guard query.isEmpty else { throw UsageError("--held takes --workflow-id, and no --query.") }
+        } else if status || open {
+            return
         } else if from.isEmpty || from.contains("://") {
             throw UsageError("Give --from: HOST:PORT of a Temporal server, or the path of an export or a backup.")
+        } else if phase != nil, server == nil {
+            throw UsageError("--phase needs a Temporal server as --from.")
         } else if workflowID != nil, server != nil {
             throw UsageError("Select a workflow of a Temporal server by --query \"WorkflowId = 'ID'\".")
         }
@@ -55,6 +78,7 @@ struct ImportCommand: ClientCommand {
         var hasFailed = false
         try await client.transfer { context in
             let target = client.target(namespace: namespace, context)
+            if status || open { return try await showOrOpen(target, format, context) }
             if let held {
                 return try await held.run(on: target, workflowID: workflowID ?? "", asks: !yes, format, context)
             }
@@ -80,10 +104,45 @@ struct ImportCommand: ClientCommand {
             let selection = FileSelection(
                 path: from, namespace: source.fromNamespace ?? namespace, query: query, workflowID: workflowID ?? "")
             return try await FileImport(selection, target: target, context: context, openBackup: BackupRuns.open).run(
-                from: FileImport.source(at: from), checksOnly: check)
+                from: FileImport.source(at: from), checksOnly: check, allowsRename: allowRename)
         }
-        let cutover = try Cutover(source: temporal, target: target, context: context, query: query, isForced: force)
-        return try await check ? cutover.check() : cutover.run(asks: !yes)
+        let cutover = try Cutover(source: temporal, target: target, context: context, options: cutoverOptions)
+        return try await check ? cutover.check() : cutover.run()
+    }
+
+    private var cutoverOptions: CutoverOptions {
+        var chosen = CutoverOptions()
+        (chosen.query, chosen.phase, chosen.isForced) = (query, phase, force)
+        (chosen.allowsRename, chosen.asynchronousTypes) = (allowRename, asyncActivity)
+        chosen.questions = yes || check ? .none : isatty(STDIN_FILENO) != 0 ? .all : .first
+        chosen.givenQuietTime = quietTime.map { .milliseconds(UInt64($0.milliseconds)) }
+        chosen.givenWaitTime = wait.map { .milliseconds(UInt64($0.milliseconds)) }
+        return chosen
+    }
+
+    private func showOrOpen(_ target: ImportTarget, _ format: OutputFormat, _ context: TransferContext) async throws {
+        try await target.read()
+        if open, case let standing = MoveStanding(of: target), standing.closed {
+            let revision = target.record.gate?.revision
+            guard !standing.isUnfinished else { throw TransferFailure("the import is unfinished. \(standing.advice)") }
+            if !yes {
+                try await context.requireConsent(
+                    "to open namespace '\(namespace)', although a workflow id could then run on both sides")
+            }
+            try await target.setGate { if $0.revision == revision { $0.closure = .open } }
+        }
+        let standing = MoveStanding(of: target)
+        if format == .table {
+            Console.table(
+                ["STEP", "NAMESPACE", "ENDED", "HELD", "SOURCE", "QUERY"],
+                [
+                    [
+                        standing.step.rawValue, standing.closed ? "closed" : "open", "\(standing.ended)",
+                        "\(standing.held)", standing.source, standing.query,
+                    ]
+                ])
+        }
+        Console.answer(format, standing, standing.advice)
     }
 
     private func show(_ report: ImportReport) {
@@ -95,6 +154,8 @@ struct ImportCommand: ClientCommand {
         let summary =
             switch report.outcome {
             case .checked: "Checked the import from \(from) into namespace '\(namespace)'. Nothing has changed."
+            case .copied: "Copied the settings and the ended runs from \(from) into namespace '\(namespace)'."
+            case .switched: "Switched from \(from) to namespace '\(namespace)'."
             case .imported: "Imported from \(from) into namespace '\(namespace)'."
             case .stopped: "The import from \(from) into namespace '\(namespace)' has stopped."
             case .undone: "The import from \(from) into namespace '\(namespace)' is undone."
@@ -103,7 +164,9 @@ struct ImportCommand: ClientCommand {
         let counts = [report.running, report.ended, report.held, report.schedules, report.problemCount]
         Console.table(["RUNNING", "ENDED", "HELD", "SCHEDULES", "PROBLEMS"], [counts.map { "\($0)" }])
         if report.outcome == .checked, report.pauseSeconds > 0 {
-            Console.show("Expected pause of the running workflows: about \(report.pauseSeconds) s.")
+            Console.show(
+                "Expected pause of the running workflows: about \(report.pauseSeconds) s, after your answer or --quiet-time."
+            )
         }
         if report.held > 0, report.outcome == .imported || report.outcome == .undone {
             Console.show(

@@ -5,56 +5,71 @@ import RaftoralTemporalMessages
 
 /// Moves a namespace, or a part of it, from Temporal into the cluster. docs/reference/import.md describes the steps.
 package struct Cutover {
+    /// How long an import waits for the workers of the source to be switched.
+    private static let switchTimeMax = Nanoseconds.seconds(86_400)
+    private static let listedKey = "listed"
+
     private let sides: Sides
+    private let settings: MovedSettings
+
     private var source: TemporalSource { sides.source }
     private var target: ImportTarget { sides.target }
     private var catalog: RunCatalog { sides.catalog }
     private var context: TransferContext { sides.context }
+    private var options: CutoverOptions { sides.options }
+    private var standing: MoveStanding { MoveStanding(of: target) }
+    private var isUnfinished: Bool { standing.isUnfinished }
+    private var isRepetition: Bool { target.record.phase == .done && isSameImport }
+    private var isSameImport: Bool { target.record.source == source.name && target.record.query.isExactly(sides.query) }
 
-    package init(source: TemporalSource, target: ImportTarget, context: TransferContext, query: String, isForced: Bool)
-        throws
+    package init(source: TemporalSource, target: ImportTarget, context: TransferContext, options: CutoverOptions) throws
     {
-        sides = try Sides(source: source, target: target, context: context, query: query, isForced: isForced)
+        sides = try Sides(source: source, target: target, context: context, options: options)
+        settings = MovedSettings(sides)
     }
 
     /// Reports what `run` would do, and changes nothing on either side.
     package func check() async throws -> ImportReport {
-        let settings = try await open()
-        _ = try await survey(settings, checksEndedRuns: true)
+        try await open()
+        try await list()
+        _ = try await survey(checksEndedRuns: true)
+        _ = try await AttemptWatch(sides: sides).ruleOutAsynchronous(waits: false)
         for (queue, poller) in try await WorkerWatch(sides: sides).polledQueues() {
             sides.report.warn(
                 "worker '\(poller.identity)' has recently polled task queue '\(queue)': stop it for the move")
         }
-        if isUnfinished { sides.report.warn("this import is unfinished: repeat the command without --check") }
-        return try report(.checked, running: "\(RunFilter.open) OR state = 'fenced'", ended: RunFilter.state(.ended))
+        if isUnfinished { sides.report.warn("this import is unfinished. \(standing.advice)") }
+        return try sides.result(
+            .checked, running: "\(RunFilter.open) OR state = 'fenced'", ended: RunFilter.state(.ended))
     }
 
-    package func run(asks: Bool) async throws -> ImportReport {
-        var settings = try await open()
-        let schedules = ScheduleMove(settings, target: target, context)
+    package func run() async throws -> ImportReport {
+        try await open()
+        try requirePhaseIsDue()
+        let onlyReleases = standing.step == .releasing || options.phase == .release
         do {
-            if [.releasing, .released].contains(target.record.phase) {
-                try await begin(settings)
-            } else if try await prepare(&settings, asks: asks) {
-                try await move(schedules)
+            if onlyReleases {
+                if standing.step == .switched, options.questions != .none { try await askToRelease() }
+                if isUnfinished { try await begin() }
+                if standing.step == .switched { try await reviewSwitch() }
+            } else if try await prepare() {
+                try await copy()
+                if options.phase == .copy { return try interim(.copied) }
+                try await waitForSwitch()
+                try await fence()
+                if options.phase == .switch { return try interim(.switched) }
+                if options.questions == .all {
+                    try await askToRelease()
+                    try await settings.copyAgain()
+                    try await fence()
+                }
             }
+            if isUnfinished { try await release() }
         } catch is Sides.Stop {
-            if isUnfinished {
-                sides.report.warn(
-                    "the import is unfinished, so its runs are held and the namespace starts none: repeat the command, or add --undo"
-                )
-            }
-            var stopped = try report(.stopped, running: "0")
-            stopped.held = try catalog.count("state IN ('saved', 'fenced', 'failed')")
-            return stopped
+            return try interim(.stopped)
         }
-        if isUnfinished {
-            try await target.release()
-            for loss in try await schedules.resume(from: source) { sides.report.add(.setting, loss) }
-            for difference in try await settings.differences(on: target) { sides.report.add(.setting, difference) }
-        }
-        try await compare()
-        var result = try report(.imported, running: RunFilter.moved)
+        try await sides.compare(copiesEnded: onlyReleases && isUnfinished)
+        var result = try sides.result(.imported, running: RunFilter.moved)
         if isUnfinished {
             try await target.update(phase: .done)
             // The query may no longer select the runs that an earlier command has fenced.
@@ -63,12 +78,17 @@ package struct Cutover {
         return result
     }
 
-    private var isUnfinished: Bool { ![.unspecified, .done, .undone].contains(target.record.phase) }
-    private var isRepetition: Bool { target.record.phase == .done && isSameImport }
-    private var isSameImport: Bool { target.record.source == source.name && target.record.query.isExactly(sides.query) }
+    private func interim(_ outcome: ImportReport.Outcome) throws -> ImportReport {
+        if isUnfinished { sides.report.warn("The import is unfinished. \(standing.advice)") }
+        var report = try sides.result(outcome, running: "0")
+        report.held = try catalog.count("state IN ('saved', 'fenced', 'failed')")
+        return report
+    }
 
-    /// Reads the journal, the settings and the lists.
-    private func open() async throws -> NamespaceSettings {
+    // MARK: - Before any change
+
+    /// Reads the journal and the settings.
+    private func open() async throws {
         let server = try await source.call(
             Temporal.GetClusterInfoRequest(), tolerating: [.unimplemented, .permissionDenied])
         guard server?.persistenceStore != "raftoral" else {
@@ -88,140 +108,186 @@ package struct Cutover {
             }
             try await sides.readJournal()
         }
-        var settings = try await NamespaceSettings.read(from: source, context)
-        try await settings.select(query: sides.query, on: target, context)
-        sides.report.schedules = settings.schedules.count
-        if isRepetition || isUnfinished && !target.record.closesNamespace {
-            try await settings.leaveDeletedSchedules(on: target, context)
-        }
-        for warning in settings.warnings { sides.report.warn(warning) }
+        sides.queues.load(from: target)
+        settings.isRepetition = isRepetition || isUnfinished && !target.record.closesNamespace
+        try await settings.read()
         let version = try await source.serverVersion()
         if !version.isEmpty, version.split(separator: ".").map({ Int($0) ?? 0 }).lexicographicallyPrecedes([1, 32]) {
             sides.report.warn(
                 "Temporal \(version) records no ids of signals: one that a client repeats across the move acts twice")
         }
-        try await sides.listTarget()
-        try await sides.listSource()
-        return settings
+    }
+
+    private func requirePhaseIsDue() throws {
+        guard let phase = options.phase else { return }
+        let isDue =
+            switch standing.step {
+            case .releasing: phase == .release
+            case .switched: phase != .copy
+            case .switching: phase == .switch
+            default: phase != .release || isRepetition
+            }
+        if !isDue { throw TransferFailure("the phase '\(phase.rawValue)' is not due. \(standing.advice)") }
+    }
+
+    private func list(onlyRecent: Bool = false) async throws {
+        try await sides.listTarget(onlyRecent: onlyRecent)
+        try await sides.listSource(onlyRecent: onlyRecent)
     }
 
     /// Returns whether the move can begin.
-    private func survey(_ settings: NamespaceSettings, checksEndedRuns: Bool) async throws -> Bool {
-        let obstacles = try await settings.obstacles(on: target, context)
-        for obstacle in obstacles { sides.report.add(.setting, obstacle) }
-        let survey = Survey(sides, checksEndedRuns: checksEndedRuns)
-        try await survey.run()
-        return obstacles.isEmpty && survey.obstacleCount == 0
+    private func survey(checksEndedRuns: Bool = false) async throws -> Bool {
+        let (areSettingsFine, survey) = (try await settings.check(), Survey(sides, checksEndedRuns: checksEndedRuns))
+        try await survey.run(with: settings.current.schedules)
+        return areSettingsFine && survey.obstacleCount == 0
     }
 
-    /// Checks, asks, and begins the import. Returns false if a finished import has left nothing to do.
-    private func prepare(_ settings: inout NamespaceSettings, asks: Bool) async throws -> Bool {
-        let isResuming = try catalog.count("state IN ('saved', 'fenced')") > 0
-        if !isResuming {
-            guard try await survey(settings, checksEndedRuns: false) else { throw Sides.Stop() }
+    /// Checks, asks, and begins the import. Returns false if nothing is left to copy or to fence.
+    private func prepare() async throws -> Bool {
+        try await list()
+        let isResuming = try catalog.count(RunFilter.paused) > 0
+        if !isResuming { guard try await survey() else { throw Sides.Stop() } }
+        if isRepetition, try catalog.count("\(RunFilter.open) OR state = 'ended'") == 0 {
+            try await settings.keepOnlyNewSchedules()
+            if settings.current.schedules.isEmpty { return false }
         }
-        let (running, ended) = (try catalog.count(RunFilter.open), try catalog.count(RunFilter.state(.ended)))
-        if isRepetition, running + ended == 0 {
-            for warning in try await settings.keepOnlyNewSchedules(on: target, context) { sides.report.warn(warning) }
-            if settings.schedules.isEmpty { return false }
+        let expiry = max(0, context.environment.clock.wallMilliseconds - settings.current.retentionMilliseconds)
+        let openTypes =
+            standing.closed
+            ? target.record.gate?.openTypes ?? []
+            : try catalog.movedTypes(after: expiry * 1_000, trustsCopies: target.record.phase == .done)
+        try preview(openTypes: openTypes)
+        if options.questions == .first || options.questions == .all && !isUnfinished {
+            try await context.requireConsent(options.questions == .all ? "to begin the copy" : "to go on")
         }
-        let pause = sides.report.pauseSeconds > 0 ? " They pause for about \(sides.report.pauseSeconds) s." : ""
-        context.reporter.note(
-            "To move from \(source.name): running runs \(running), ended runs \(ended), schedules \(settings.schedules.count)."
-        )
-        context.reporter.note(
-            "The import terminates the running runs on the source, and they continue in this cluster.\(pause)")
-        if !isRepetition {
-            let seconds = max(1, sides.report.pauseSeconds + ended / max(1, source.callsPerSecond))
-            context.reporter.note(
-                "Namespace '\(target.namespace)' of the cluster starts no workflows until the import ends, in \(seconds) s or more."
-            )
+        if isRepetition {
+            try await settings.copy()
+        } else if !isUnfinished {
+            try await settings.createNamespace()
+            try await target.close(except: openTypes)
         }
-        context.reporter.note(ImportUndo.caveats)
-        if asks {
-            for warning in sides.report.warnings { context.reporter.warn(warning) }
-            try await context.requireConsent("to move them")
-        }
-        if !isResuming { try await settings.apply(to: target, context) }
-        try await begin(settings)
-        // An earlier command may have stored more runs until `begin` shut it out.
-        try await sides.readJournal()
+        try await begin()
         guard target.record.phase == .copying else { return false }
         // The source's retention is running for these, so nothing that can stop or wait comes before them.
         try await RunningRuns(sides: sides).readFenced()
-        guard isResuming else { return true }
         // Once runs are paused, only a query justifies another survey, which finds the relatives that it does not select.
-        if !sides.query.isEmpty {
-            guard try await survey(settings, checksEndedRuns: false) else { throw Sides.Stop() }
-        }
-        try await settings.apply(to: target, context)
+        if isResuming, !sides.query.isEmpty { guard try await survey() else { throw Sides.Stop() } }
         return true
     }
 
-    private func begin(_ settings: NamespaceSettings) async throws {
+    private func preview(openTypes: [String]) throws {
+        let (running, ended) = (try catalog.count(RunFilter.open), try catalog.count(RunFilter.state(.ended)))
+        let (note, quiet) = (context.reporter.note, options.quietTime / .seconds(1))
+        note(
+            "To move from \(source.name): running runs \(running), ended runs \(ended), schedules \(settings.current.schedules.count)."
+        )
+        if !settings.isRepetition {
+            let others = openTypes.isEmpty ? "" : ", except those of the types \(openTypes.joined(separator: ", "))"
+            note("Until the release, namespace '\(target.namespace)' of the cluster starts no workflows\(others).")
+        }
+        note(
+            "The switch terminates the running runs on the source\(quiet > 0 ? ", when no worker has polled for \(quiet) s" : ""). "
+                + "They can continue in this cluster\(sides.report.pauseSeconds > 0 ? " about \(sides.report.pauseSeconds) s later" : "")."
+        )
+        note(ImportUndo.caveats)
+        for warning in sides.report.warnings { context.reporter.warn(warning) }
+    }
+
+    private func begin() async throws {
         // Fetching a few late runs must not interrupt a namespace that has already moved.
         try await target.begin(
             source: source.name, query: sides.query, closesNamespace: !isRepetition,
-            sourceRetentionMilliseconds: settings.retentionMilliseconds)
+            sourceRetentionMilliseconds: settings.current.retentionMilliseconds)
+        // An earlier command may have stored more runs until this one shut it out.
+        try await sides.readJournal()
     }
 
-    private func move(_ schedules: ScheduleMove) async throws {
-        let listedUntil = try catalog.lastClosedMicroseconds()
-        if try catalog.count(RunFilter.state(.saved)) == 0 { try await EndedRuns(sides: sides).copyAll() }
-        try await NamespaceSettings.copyQueues(sides.queues.sorted().map(\.text), from: source, to: target, context)
-        let workers = WorkerWatch(sides: sides)
-        try await workers.waitForWorkers()
-        try await workers.waitForAttempts()
-        try await Survey(sides, checksEndedRuns: false).repeatIfStale(listedUntil: listedUntil)
-        try await workers.waitForAttempts()
-        try await schedules.pause(on: source)
-        try await RunningRuns(sides: sides).moveAll(listedUntil: listedUntil)
+    private func ask(_ purpose: String) async throws {
+        guard await context.reporter.confirms(purpose) else { throw Sides.Stop() }
     }
 
-    private func compare() async throws {
-        try await target.heldRuns { page in
-            for run in page where run.stage != .copied && run.stage != .exported {
-                let name = ForeignName(workflowID: run.workflowID, runID: run.runID)
-                guard try catalog.state(of: name) != .failed else { continue }
-                try catalog.set(name, .failed)
-                sides.add(.held, name, "the release has left the run at the stage '\(run.stage)': repeat the command")
+    // MARK: - Copy
+
+    private func copy() async throws {
+        guard try catalog.count(RunFilter.paused) == 0 else { return }
+        context.reporter.note("Phase copy: the workflows keep running on the source.")
+        try await settings.copy()
+        try await EndedRuns(sides: sides).catchUp()
+        if standing.step == .copying { try await target.update(notes: [MoveStanding.Step.copied.note]) }
+    }
+
+    // MARK: - Switch
+
+    private func waitForSwitch() async throws {
+        let (workers, attempts) = (WorkerWatch(sides: sides), AttemptWatch(sides: sides))
+        if try catalog.count(RunFilter.paused) > 0 {
+            if options.questions == .all {
+                try await ask("to terminate the workflows that are still running on the source")
+            }
+            try await workers.wait(quietTime: 0)
+        } else {
+            guard try await attempts.ruleOutAsynchronous(waits: true) else { throw Sides.Stop() }
+            context.reporter.note("Phase switch. Switch the clients and workers to the cluster now.")
+            sides.waitBegan = nil
+            try await EndedRuns(sides: sides).keepUp { check in
+                if options.questions == .all {
+                    try await ask("when all are switched, to terminate the running workflows on the source")
+                }
+                try await workers.wait(quietTime: options.quietTime, atMost: Self.switchTimeMax, check: check)
             }
         }
-        try await sides.listTarget()
-        try await sides.listSource()
-        try await sides.each(RunFilter.state(.running)) { try await sides.describe($0.name) }
-        try await sides.each("state IN ('running', 'ended')") { row in
-            if try sides.hasReappeared(row.name, closedMicroseconds: row.closedMicroseconds) {
-                try sides.leaveReappeared(row.name)
-            } else {
-                sides.add(
-                    row.state == .running ? .stillRunning : .missing, row.name,
-                    "only the source has this run: repeat the command")
-            }
-        }
-        try await sides.each("state = 'fenced' AND NOT \(RunFilter.here())") {
-            sides.add(
-                .missing, $0.name,
-                "the cluster has released the run, and does not list it: check whether it was deleted")
-        }
-        try await sides.each(RunFilter.different) {
-            sides.add(
-                .different, $0.name, "the two sides differ in its status or its number of events: compare the histories"
-            )
-        }
+        try await attempts.waitForAll()
+        try await Survey(sides, checksEndedRuns: false).repeatIfStale()
+        try await attempts.waitForAll()
+        try await settings.copyAgain()
     }
 
-    private func report(
-        _ outcome: ImportReport.Outcome, running: String, ended: String = "state = 'copied' AND NOT \(RunFilter.moved)"
-    ) throws -> ImportReport {
-        var report = sides.report
-        report.outcome = outcome
-        report.running = try catalog.count(running)
-        report.ended = try catalog.count(ended)
-        report.held = try catalog.count(RunFilter.state(.failed))
-        if case let count = try catalog.count(RunFilter.state(.expired)), count > 0 {
-            report.warn("ended runs that are older than the retention of the namespace here were left out: \(count)")
+    private func fence() async throws {
+        try await sides.saveQueues()
+        try await target.update(notes: [MoveStanding.Step.switching.note])
+        try await settings.schedules.pause(on: source)
+        try await RunningRuns(sides: sides).moveAll()
+        try await sides.saveQueues()
+        let listed = ImportNote(key: Self.listedKey, value: Array("\(sides.listedMicroseconds)".utf8))
+        try await target.update(notes: [MoveStanding.Step.switched.note, listed])
+    }
+
+    // MARK: - Release
+
+    private func askToRelease() async throws {
+        for problem in sides.report.problems { context.reporter.warn("\(problem.workflowID): \(problem.message)") }
+        try await ask(
+            "to release \(try catalog.count(RunFilter.state(.fenced))) workflows here, after which there is no way back"
+        )
+    }
+
+    /// Looks for what has happened on the source since an earlier command has switched. The workflows pause, so it avoids whole lists.
+    private func reviewSwitch() async throws {
+        let listed = Int64(String(decoding: target.note(Self.listedKey) ?? [], as: UTF8.self)) ?? 0
+        sides.listedMicroseconds = min(max(0, listed), .max / 1_000)
+        try await list(onlyRecent: true)
+        if try catalog.count(RunFilter.pending) > 0 {
+            try await list()
+            guard try await survey() else { throw Sides.Stop() }
+            try await sides.each(RunFilter.open) {
+                sides.add(.stillRunning, $0.name, "it has begun after the switch: repeat --phase switch")
+            }
+            if try catalog.count(RunFilter.open) > 0 { throw Sides.Stop() }
+            try await EndedRuns(sides: sides).copyAll()
         }
-        return report
+        try await settings.copyAgain()
+        try await settings.schedules.pause(on: source)
+    }
+
+    private func release() async throws {
+        context.reporter.note("Phase release.")
+        if target.record.phase == .copying {
+            guard standing.step == .switched else { throw Sides.Stop() }
+            try await RunningRuns(sides: sides).holdReappeared()
+            try await settings.complete()
+        }
+        try await target.release()
+        for loss in try await settings.schedules.resume(from: source) { sides.report.add(.setting, loss) }
+        try await settings.compare()
     }
 }

@@ -192,11 +192,16 @@ final class FamilyMove {
             } else if let lost = try await sides.lostMessage(of: run) {
                 problem = (.uncertain, lost)
             }
-            if let activity = run.startedActivity {
+            let awaited = sides.awaitedAttempts(of: run).first
+            if let activity = awaited ?? run.startedActivities.first {
                 let text =
                     "activity '\(activity.activityID)' of \(run.name.text) was under way at the fence: complete it, or it times out"
-                if sides.isForced { sides.report.warn(text) } else { sides.add(.uncertain, run.name, text) }
-                sides.hasSeenWorker = true
+                if sides.isForced || awaited == nil {
+                    sides.report.warn(text)
+                } else {
+                    sides.add(.uncertain, run.name, text)
+                }
+                if awaited != nil { sides.hasSeenWorker = true }
             }
         }
         // A doubtful run never has the stage FENCED, from which a repeated command would release it.

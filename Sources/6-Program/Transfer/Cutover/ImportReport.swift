@@ -3,10 +3,10 @@ package struct ImportReport: Encodable, Sendable {
     /// Problems, and warnings, that the report of an import names. Further problems are only counted.
     package static let problemCountMax = 1000
 
-    package enum Outcome: String, Encodable, Sendable { case checked, imported, stopped, undone }
+    package enum Outcome: String, Encodable, Sendable { case checked, copied, switched, imported, stopped, undone }
 
     package enum Kind: String, Encodable, Sendable {
-        case refused, setting, reappeared, vanished, uncertain, held, missing, different
+        case refused, setting, reappeared, vanished, uncertain, held, missing, different, timeout, asynchronous
         case fencedElsewhere = "fenced_elsewhere"
         case stillRunning = "still_running"
     }

@@ -33,6 +33,8 @@ final class RunCatalog {
     /// Conditions on a row of the table `runs`.
     enum Filter {
         static let open = "state IN ('running', 'saved')"
+        static let pending = "state IN ('mentioned', 'running', 'saved', 'ended')"
+        static let paused = "state IN ('saved', 'fenced')"
         static let terminated = "status = \(Temporal.WorkflowExecutionStatus.terminated.rawValue)"
         /// The source has terminated the run, and it continues or has continued in the cluster.
         static let moved =
@@ -67,18 +69,18 @@ final class RunCatalog {
             CREATE TABLE runs (
                 id TEXT, run TEXT, state TEXT, status INTEGER DEFAULT 0, length INTEGER DEFAULT 0, closed INTEGER DEFAULT \(Int64.max),
                 parent_id TEXT DEFAULT '', parent_run TEXT DEFAULT '', queue TEXT DEFAULT '', due INTEGER DEFAULT 0,
-                busy INTEGER DEFAULT 0, checked_length INTEGER DEFAULT -1, UNIQUE (id, run));
+                busy INTEGER DEFAULT 0, checked_length INTEGER DEFAULT -1, type TEXT DEFAULT '', UNIQUE (id, run));
             CREATE INDEX by_state ON runs (state, id, closed);
             CREATE INDEX by_queue ON runs (queue) WHERE \(Filter.open);
             CREATE INDEX by_fence ON runs (id) WHERE \(Filter.taken);
             CREATE INDEX by_due ON runs (due) WHERE due = 1;
-            CREATE TABLE here (id TEXT, run TEXT, status INTEGER, length INTEGER, PRIMARY KEY (id, run)) WITHOUT ROWID;
+            CREATE TABLE here (id TEXT, run TEXT, status INTEGER, length INTEGER, type TEXT, PRIMARY KEY (id, run)) WITHOUT ROWID;
             """)
     }
 
     /// Records what the cluster lists.
     func noteHere(_ info: Temporal.WorkflowExecutionInfo) throws {
-        try database.execute("REPLACE INTO here VALUES (?, ?, ?, ?)", info.values)
+        try database.execute("REPLACE INTO here VALUES (?, ?, ?, ?, ?)", info.values + [.text(info.type.name)])
     }
 
     /// Records what the source lists or describes. A list that lags does not make an ended run look running again.
@@ -87,14 +89,14 @@ final class RunCatalog {
         let next = info.isRunning ? "'running'" : "CASE WHEN \(Filter.here()) THEN 'copied' ELSE 'ended' END"
         try database.execute(
             """
-            UPDATE runs SET status = ?3, length = ?4, closed = ?5, queue = ?6,
+            UPDATE runs SET status = ?3, length = ?4, closed = ?5, queue = ?6, type = ?9,
                 state = CASE WHEN state IN ('mentioned', 'running') THEN \(next) ELSE state END,
                 parent_id = CASE parent_run WHEN '' THEN ?7 ELSE parent_id END,
                 parent_run = CASE parent_run WHEN '' THEN ?8 ELSE parent_run END
             WHERE id = ?1 AND run = ?2 AND closed = \(Int64.max)
             """,
             info.values + [.integer(info.closedMicroseconds), .text(info.taskQueue)]
-                + (info.parentExecution ?? ForeignName()).values)
+                + (info.parentExecution ?? ForeignName()).values + [.text(info.type.name)])
     }
 
     func mention(_ names: [ForeignName]) throws {
@@ -120,12 +122,22 @@ final class RunCatalog {
     }
 
     func count(_ filter: String) throws -> Int { Int(try database.number("SELECT count(*) FROM runs WHERE \(filter)")) }
-    func lastClosedMicroseconds() throws -> Int64 {
-        try database.number("SELECT max(closed) FROM runs WHERE closed < \(Int64.max)")
+    /// The workflow types that live in the cluster, and of which the source has no further run that ends after `microseconds`.
+    /// - Parameter trustsCopies: the ended runs in the cluster are from an import that was finished.
+    func movedTypes(after microseconds: Int64, trustsCopies: Bool) throws -> [String] {
+        try database.all(
+            """
+            SELECT DISTINCT type FROM here h
+            WHERE (?2 OR NOT EXISTS (SELECT 1 FROM runs r WHERE r.id = h.id AND r.run = h.run AND r.status = h.status))
+            AND type NOT IN (SELECT type FROM runs WHERE state IN ('running', 'ended') AND closed > ?1) ORDER BY type
+            """, [.integer(microseconds), .integer(trustsCopies ? 1 : 0)]
+        ) { $0.text(0) }
     }
 
-    /// Some runs that have yet to move from a task queue.
-    func samples(of queue: String) throws -> [Row] { try rows("queue = ? AND \(Filter.open) LIMIT 4", [.text(queue)]) }
+    /// Some runs that have yet to move from a task queue. Only one that has had a workflow task passes a query to a worker.
+    func samples(of queue: String) throws -> [Row] {
+        try rows("queue = ? AND \(Filter.open) ORDER BY checked_length > 3 DESC LIMIT 4", [.text(queue)])
+    }
 
     /// The next ended runs to copy. Those of one workflow come oldest first.
     func nextEnded() throws -> [Row] { try rows("state = 'ended' ORDER BY id, closed LIMIT 32") }

@@ -6,28 +6,25 @@ struct RunningRuns {
     /// The passes over one family in a row. It needs two if nothing intervenes.
     private static let passCount = 4
     /// How often an import lists again because the source's list still shows fenced runs as running.
-    static let laggingListCountMax = 20
-    /// A later list covers the runs that ended up to this long before the newest one of the first list.
-    static let overlapMicroseconds: Int64 = 600_000_000
 
     let sides: Sides
 
-    func moveAll(listedUntil microseconds: Int64) async throws {
-        let since = max(0, microseconds - Self.overlapMicroseconds)
-        let pending = "state IN ('mentioned', 'running', 'saved', 'ended')"
-        var (lagCount, moveCount) = (0, 0)
+    func moveAll() async throws {
+        let pending = RunFilter.pending
+        var moveCount = 0
+        sides.waitBegan = nil
         while true {
             // A command that takes up the fences has just listed, and the workers had stopped before that.
             let isResuming = try sides.catalog.count(RunFilter.state(.saved)) > 0
-            let lags = isResuming ? false : try await sides.listSource(since: since)
+            let lags = isResuming ? false : try await sides.listSource(onlyRecent: true)
             if try sides.catalog.count(pending) == 0 {
-                lagCount += 1
-                guard lags, lagCount < Self.laggingListCountMax else { break }
-                await sides.wait("the source's list to catch up.")
+                // A list that has the fences also has the starts before them.
+                guard lags else { break }
+                try await sides.wait("the source's list to catch up.")
                 continue
             }
             moveCount += 1
-            if moveCount > 2 { await sides.wait("clients to stop starting workflows on the source.") }
+            if moveCount > 2 { try await sides.wait("clients to stop starting workflows on the source.") }
             while try sides.catalog.count(pending) > 0 {
                 try await sides.each(RunFilter.state(.mentioned)) { try await sides.describe($0.name) }
                 if try sides.catalog.count(RunFilter.open) > 0 {
@@ -37,7 +34,6 @@ struct RunningRuns {
                 }
             }
         }
-        try await holdReappeared()
     }
 
     /// Stores the read after the fence of each run that an earlier command has terminated. It neither waits nor terminates.
@@ -89,12 +85,12 @@ struct RunningRuns {
             }
             (work, waitingCount) = (awaited, waitingCount + 1)
         }
-        if waitingCount > 0 { await sides.wait(forWork: work, of: waitingCount) }
-        if sides.hasSeenWorker || waitingCount > 0 { try await WorkerWatch(sides: sides).waitForWorkers() }
+        if waitingCount > 0 { try await sides.wait(forWork: work, of: waitingCount) }
+        if sides.hasSeenWorker || waitingCount > 0 { try await WorkerWatch(sides: sides).wait(quietTime: 0) }
     }
 
     /// It asks for each workflow id, because a list may not show the new run yet, and the query may not select it.
-    private func holdReappeared() async throws {
+    func holdReappeared() async throws {
         try await sides.each(RunFilter.state(.fenced), "Looking for workflow ids that have reappeared") { row in
             guard let newest = try await sides.describe(row.name.newest)?.info.name, newest != row.name else { return }
             try sides.leaveReappeared(newest)

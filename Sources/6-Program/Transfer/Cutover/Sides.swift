@@ -10,10 +10,12 @@ final class Sides {
     /// Runs, or families of runs, that an import works on at a time.
     static let concurrentCountMax = 32
     /// Task queues whose workers an import looks for, and whose settings it copies.
-    static let queueCountMax = 10_000
 
     /// An idle worker polls again within this time, and the source delivers a message within it.
     static let quietMicroseconds: Int64 = 70_000_000
+
+    /// A later list covers the runs that ended up to this long before the newest one of the list before it.
+    static let overlapMicroseconds: Int64 = 600_000_000
 
     /// Ends the command before the release. The report says why.
     struct Stop: Error {}
@@ -21,30 +23,38 @@ final class Sides {
     let source: TemporalSource
     let target: ImportTarget
     let context: TransferContext
-    let query: String
-    let isForced: Bool
+    let options: CutoverOptions
+    var query: String { options.query }
+    var isForced: Bool { options.isForced }
     let catalog: RunCatalog
     var report = ImportReport()
-    /// The task queues of the running runs and of their activities.
-    private(set) var queues: Set<UTF8Key> = []
+    var queues = KnownQueues()
+    /// The last end of a run that the source has listed.
+    var listedMicroseconds: Int64 = 0
     /// The last poll for activities that the source has listed.
     var activityPollMicroseconds: Int64 = 0
     /// A worker has acted on a run during its move.
     var hasSeenWorker = false
     private var lastWait: (text: String, time: Nanoseconds)?
+    /// The present step has waited since then.
+    var waitBegan: Nanoseconds?
     var hasWaited: Bool { lastWait != nil }
     /// When the survey began, if this command has made one.
     var surveyTime: Nanoseconds?
 
-    init(source: TemporalSource, target: ImportTarget, context: TransferContext, query: String, isForced: Bool) throws {
+    init(source: TemporalSource, target: ImportTarget, context: TransferContext, options: CutoverOptions) throws {
         source.requireAuthority = { try await target.update() }
         (self.source, self.target, self.context) = (source, target, context)
-        (self.query, self.isForced) = (query, isForced)
+        self.options = options
         catalog = try RunCatalog()
     }
 
     func add(_ kind: ImportReport.Kind, _ name: ForeignName, _ message: String) {
         report.add(kind, workflowID: name.workflowID, runID: name.runID, message)
+    }
+
+    func awaitedAttempts(of run: SourceRun) -> [Temporal.PendingActivityInfo] {
+        run.startedActivities.filter { !options.asynchronousTypes.contains($0.activityType.name) }
     }
 
     /// What the fence of a run has to wait for, if anything.
@@ -57,7 +67,7 @@ final class Sides {
             return "a message of \(name) to another workflow"
         }
         if isForced { return nil }
-        if let activity = run.startedActivity { return "activity '\(activity.activityID)' of \(name)" }
+        if let activity = awaitedAttempts(of: run).first { return "activity '\(activity.activityID)' of \(name)" }
         // No query reaches a worker that has only activities. It would take a retry that becomes due before the fence.
         guard now - activityPollMicroseconds < Self.quietMicroseconds else { return nil }
         let due = run.description.pendingActivities.first {
@@ -67,8 +77,13 @@ final class Sides {
     }
 
     /// Pauses for a moment, and tells the operator why from time to time.
-    func wait(_ text: String) async {
+    func wait(_ text: String, atMost bound: Nanoseconds? = nil) async throws {
         let now = context.environment.clock.now
+        let began = waitBegan ?? now
+        waitBegan = began
+        guard now - began < bound ?? options.waitTime else {
+            throw stop(.timeout, ForeignName(), "the command has waited \((now - began) / .seconds(1)) s for \(text)")
+        }
         if lastWait.map({ now - $0.time > .seconds($0.text == text ? 30 : 2) }) ?? true {
             lastWait = (text, now)
             context.reporter.note("Waiting for \(text)")
@@ -76,10 +91,10 @@ final class Sides {
         await context.pause(.milliseconds(500))
     }
 
-    func wait(forWork work: String, of count: Int) async {
-        await wait(
+    func wait(forWork work: String, of count: Int) async throws {
+        try await wait(
             work + (count > 1 ? ", and \(count - 1) more." : ".")
-                + (isForced ? "" : " --force does not wait for attempts."))
+                + (isForced ? "" : " --async-activity TYPE does not wait for the attempts of a type."))
     }
 
     /// Runs `body` concurrently for the runs that match now.
@@ -99,25 +114,27 @@ final class Sides {
 
     // MARK: - The source
 
-    /// Lists the selected runs, or those that are running or have ended since a time. Returns whether the list lacks a fence.
+    /// A paused run has a status of its own. Temporal's SQL stores take a missing close time for the latest one.
+    private var recentFilter: String {
+        "(ExecutionStatus = 'Running' OR CloseTime IS NULL OR CloseTime >= \(max(0, listedMicroseconds - Self.overlapMicroseconds) * 1_000))"
+    }
+
+    /// Lists the selected runs, or those that are running or may have ended since the last list. Returns whether the list lacks a fence.
     @discardableResult
-    func listSource(since microseconds: Int64? = nil) async throws -> Bool {
-        var (filter, count, lags) = (query, 0, false)
-        if let microseconds {
-            filter =
-                (query.isEmpty ? "" : "(\(query)) AND ")
-                + "(ExecutionStatus = 'Running' OR CloseTime >= \(microseconds * 1_000))"
-        }
+    func listSource(onlyRecent: Bool = false) async throws -> Bool {
+        var (count, lags) = (0, false)
         do {
-            try await source.list(filter) { page in
+            try await source.list(onlyRecent ? (query.isEmpty ? "" : "(\(query)) AND ") + recentFilter : query) {
+                page in
                 for info in page where !info.name.runID.isEmpty {
                     try note(info)
                     if info.isRunning, try catalog.state(of: info.name) == .fenced { lags = true }
+                    if !info.isRunning { listedMicroseconds = max(listedMicroseconds, info.closedMicroseconds) }
                 }
                 count += page.count
-                if microseconds == nil { context.reporter.progress("Listing the source's runs", done: count, of: nil) }
+                if !onlyRecent { context.reporter.progress("Listing the source's runs", done: count, of: nil) }
             }
-        } catch  where microseconds != nil && error.callCode == .invalidArgument {
+        } catch  where onlyRecent && error.callCode == .invalidArgument {
             // Not every visibility store can combine conditions.
             return try await listSource()
         }
@@ -142,7 +159,7 @@ final class Sides {
     func include(_ run: SourceRun) throws {
         try catalog.mention([run.name] + run.relatives)
         if let info = run.description.workflowExecutionInfo { try note(info) }
-        for queue in run.activityQueues where run.isRunning { note(queue: queue.text) }
+        for queue in run.activityQueues { note(queue: queue.text, isInUse: run.isRunning) }
     }
 
     /// Whether another import has fenced the run, and has not been undone.
@@ -188,22 +205,24 @@ final class Sides {
 
     private func note(_ info: Temporal.WorkflowExecutionInfo) throws {
         try catalog.note(info)
-        if info.isRunning { note(queue: info.taskQueue) }
+        note(queue: info.taskQueue, isInUse: info.isRunning)
     }
 
-    private func note(queue: String) {
-        guard queues.count < Self.queueCountMax else {
-            return report.warn("only \(Self.queueCountMax) task queues are checked for workers and settings")
-        }
-        if !queue.isEmpty { queues.insert(UTF8Key(queue)) }
+    func note(queue: String, isInUse: Bool) {
+        guard !queues.add(queue, isInUse: isInUse) else { return }
+        report.warn(
+            "there are too many task queues to check all for workers and rate limits: check those that no running run uses"
+        )
     }
+
+    func saveQueues() async throws { if let note = queues.takeNote() { try await target.update(notes: [note]) } }
 
     // MARK: - The cluster
 
-    func listTarget() async throws {
+    func listTarget(onlyRecent: Bool = false) async throws {
         var count = 0
         do {
-            try await target.list("") { page in
+            try await target.list(onlyRecent ? recentFilter : "") { page in
                 for info in page { try catalog.noteHere(info) }
                 count += page.count
                 if count > 0 { context.reporter.progress("Listing the cluster's runs", done: count, of: nil) }

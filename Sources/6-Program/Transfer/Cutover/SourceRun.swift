@@ -11,13 +11,14 @@ typealias ForeignName = Temporal.WorkflowExecution
 struct SourceRun {
     let name: ForeignName
     let history: [UInt8]
-    private(set) var descriptionBytes: [UInt8] = []
+    var descriptionBytes: [UInt8] = []
     private(set) var description = Temporal.DescribeWorkflowExecutionResponse()
     private(set) var start = Temporal.WorkflowExecutionStartedEventAttributes()
     /// It is `Int64.max` while the run has not ended.
     private(set) var closedMicroseconds = Int64.max
     /// The id of the import that has terminated the run.
     private(set) var fenceID: String?
+    private(set) var startedMicroseconds: Int64 = 0
     private(set) var isTerminatedByParent = false
     private(set) var hasSuccessor = false
     private(set) var isCancelRequested = false
@@ -29,6 +30,8 @@ struct SourceRun {
     /// The receivers of the signals and cancel requests that failed, each with the time of its last failure.
     private(set) var unreached: [UTF8Key: Int64] = [:]
     private(set) var activityQueues: Set<UTF8Key> = []
+    /// By activity type.
+    private(set) var scheduleToStartMilliseconds: [String: Int64] = [:]
     private(set) var unansweredSignalCount = 0
     /// Starts of children and cancel requests, which can be repeated without harm.
     private var unansweredCount = 0
@@ -63,9 +66,7 @@ struct SourceRun {
     var hasObeyedPolicy: Bool { completedTaskCount > taskCountAtPolicy }
     var hasMessageInFlight: Bool { unansweredCount + unansweredSignalCount > 0 }
     var hasTaskUnderWay: Bool { description.pendingWorkflowTask?.state == .started }
-    var startedActivity: Temporal.PendingActivityInfo? {
-        description.pendingActivities.first { [.started, .cancelRequested, .pauseRequested].contains($0.state) }
-    }
+    var startedActivities: [Temporal.PendingActivityInfo] { description.startedActivities }
 
     /// Whether this run continues the child that `parent` waits for.
     func continues(_ child: Temporal.PendingChildExecutionInfo, of parent: ForeignName) -> Bool {
@@ -86,7 +87,7 @@ struct SourceRun {
         let time = event.eventTime?.clampedMicroseconds ?? 0
         switch event.attributes {
         case .workflowExecutionStartedEventAttributes(let started):
-            start = started
+            (start, startedMicroseconds) = (started, time)
             relatives += [
                 parent ?? ForeignName(),
                 ForeignName(workflowID: name.workflowID, runID: started.continuedExecutionRunID),
@@ -95,6 +96,7 @@ struct SourceRun {
             (completedTaskCount, lastTaskMicroseconds) = (completedTaskCount + 1, time)
         case .activityTaskScheduledEventAttributes(let activity):
             activityQueues.insert(UTF8Key(activity.taskQueue?.name ?? ""))
+            scheduleToStartMilliseconds[activity.activityType.name] = activity.scheduleToStartTimeout.milliseconds
         case .workflowExecutionCancelRequestedEventAttributes(let request):
             isCancelRequested = true
             if request.externalWorkflowExecution != nil, request.externalInitiatedEventID <= 0 {
@@ -144,6 +146,9 @@ extension Temporal.WorkflowExecution {
 
 extension Temporal.DescribeWorkflowExecutionResponse {
     var info: Temporal.WorkflowExecutionInfo { workflowExecutionInfo ?? .init() }
+    var startedActivities: [Temporal.PendingActivityInfo] {
+        pendingActivities.filter { [.started, .cancelRequested, .pauseRequested].contains($0.state) }
+    }
 }
 
 extension Temporal.WorkflowExecutionInfo {

@@ -7,6 +7,8 @@ import RaftoralTemporalMessages
 final class Survey {
     /// A run is looked up for changes, read twice with two calls, terminated, and looked up once more.
     private static let callsPerMove = 7.0
+    /// A schedule is read again and paused. A task queue is checked for workers twice, and for its settings.
+    private static let (callsPerSchedule, callsPerQueue) = (4, 7)
     /// The look for workers, and the lag of the last list.
     private static let fixedSeconds = 3
     /// A survey that began longer ago than this is repeated before the first fence.
@@ -19,13 +21,14 @@ final class Survey {
     private var (runCount, busyCount) = (0, 0)
     private let beganMicroseconds: Int64
     private var work = ""
+    private var timeouts = PauseTimeouts()
 
     init(_ sides: Sides, checksEndedRuns: Bool) {
         (self.sides, self.checksEndedRuns) = (sides, checksEndedRuns)
         beganMicroseconds = sides.context.environment.clock.wallMilliseconds * 1_000
     }
 
-    func run() async throws {
+    func run(with schedules: [SourceSchedule]) async throws {
         let (catalog, clock) = (sides.catalog, sides.context.environment.clock)
         // Any selected run may name relatives that the query does not select.
         let ended = checksEndedRuns ? "1" : RunFilter.terminated
@@ -37,8 +40,21 @@ final class Survey {
             Double(clock.continuousNow - began) / 1e9 / Double(2 * max(1, runCount)),
             1 / Double(max(1, sides.source.callsPerSecond)))
         let calls = Double(try catalog.count(RunFilter.open)) * Self.callsPerMove
-        sides.report.pauseSeconds = calls == 0 ? 0 : Self.fixedSeconds + Int(calls * secondsPerCall)
-        try await checkQuota()
+        let otherCalls = schedules.count * Self.callsPerSchedule + sides.queues.names.count * Self.callsPerQueue
+        sides.report.pauseSeconds =
+            calls == 0
+            ? 0 : Self.fixedSeconds + Int(calls * secondsPerCall) + otherCalls / max(1, sides.source.callsPerSecond)
+        for schedule in schedules {
+            timeouts.add(schedule)
+            let cursor =
+                schedule.state.paused
+                ? nil : try await schedule.cursor(at: beganMicroseconds / 1_000_000, on: sides.source)
+            if let loss = schedule.loss(at: cursor) { sides.report.warn(loss) }
+        }
+        for warning in timeouts.warnings(
+            pauseSeconds: sides.report.pauseSeconds + Int(sides.options.quietTime / .seconds(1)))
+        { sides.report.warn(warning) }
+        try await checkNamespace()
         if checksEndedRuns, busyCount > 0 {
             sides.report.warn(
                 "the import will wait for work that is under way, such as \(work) (runs with such work: \(busyCount))")
@@ -46,13 +62,13 @@ final class Survey {
     }
 
     /// Checks the runs that have begun or changed since the first survey, as long as an obstacle still costs no fence.
-    func repeatIfStale(listedUntil microseconds: Int64) async throws {
-        guard let time = sides.surveyTime, try sides.catalog.count("state IN ('saved', 'fenced')") == 0,
+    func repeatIfStale() async throws {
+        guard let time = sides.surveyTime, try sides.catalog.count(RunFilter.paused) == 0,
             sides.hasWaited || sides.context.environment.clock.continuousNow - time > Self.freshTime
         else { return }
-        try await sides.listSource(since: max(0, microseconds - RunningRuns.overlapMicroseconds))
+        try await sides.listSource(onlyRecent: true)
         try await checkAll("state IN ('mentioned', 'running')", onlyChanged: true)
-        try await checkQuota()
+        try await checkNamespace()
         if obstacleCount > 0 { throw Sides.Stop() }
     }
 
@@ -86,7 +102,14 @@ final class Survey {
             || found.pendingActivities.contains { $0.state != .scheduled }
     }
 
-    private func checkQuota() async throws {
+    private func checkNamespace() async throws {
+        if !sides.source.namespace.isExactly(sides.target.namespace), !sides.options.allowsRename,
+            try sides.catalog.count(RunFilter.open) > 0, try sides.catalog.count(RunFilter.paused) == 0
+        {
+            obstruct(
+                .setting, ForeignName(),
+                CutoverOptions.renameProblem(from: sides.source.namespace, to: sides.target.namespace))
+        }
         let usage = try await sides.target.call(
             GetNamespaceUsageRequest(namespace: sides.target.namespace), tolerating: [.notFound])
         let count = Int64(try sides.catalog.count(RunFilter.state(.running)))
@@ -129,6 +152,7 @@ final class Survey {
         if try sides.catalog.matches(name, RunFilter.here()) {
             return obstruct(.refused, name, FamilyMove.presentProblem)
         }
+        timeouts.add(run, at: beganMicroseconds / 1_000)
         if let found = sides.work(of: run) {
             (work, busyCount) = (found, busyCount + 1)
             try sides.catalog.set(name, isBusy: true)

@@ -5,7 +5,8 @@ import RaftoralTransport
 
 /// Waits for the workers of the source to stop.
 ///
-/// Temporal lists a poller for 5 minutes after it has left. So a listed worker counts only if it answers a query or polls again.
+/// Temporal lists a poller for 5 minutes after it has left, with the time of its last poll. A later time, or the answer to a query, proves
+/// that a worker lives. Nothing proves the opposite, so the watch waits for a time without either, by its own clock.
 struct WorkerWatch {
     private static let probeTime = Nanoseconds.seconds(2)
 
@@ -13,51 +14,50 @@ struct WorkerWatch {
 
     /// The task queues that list a poller, each with its newest one.
     func polledQueues() async throws -> [(queue: String, poller: Temporal.PollerInfo)] {
-        let queues = sides.queues.sorted().map(\.text)
+        let queues = sides.queues.names
         let pollers = try await sides.context.map(queues) { try await newestPoller(of: $0) }
         return zip(queues, pollers).compactMap { queue, poller in poller.map { (queue, $0) } }
     }
 
-    func waitForWorkers() async throws {
-        while !sides.isForced {
-            let workers = try await sides.context.map(try await polledQueues(), width: 128) {
-                try await liveWorker(of: $0.queue, after: $0.poller)
-            }
-            guard let worker = workers.compactMap({ $0 }).first else { return }
-            await sides.wait(
-                "the source's workers to stop, such as \(worker). Switch the clients and workers to the cluster now."
-                    + (sides.query.isEmpty ? "" : " If workflows that stay need this worker, use --force."))
-        }
-    }
-
-    /// Waits for the work that the survey has seen. After the first fence, one long attempt would prolong the pause of all runs.
-    func waitForAttempts() async throws {
-        while true {
-            var work: String?
-            try await sides.each("busy = 1") { row in
-                let found = try await SourceRun.read(row.name, from: sides.source).flatMap(sides.work)
-                try sides.catalog.set(row.name, isBusy: found != nil)
-                work = work ?? found
-            }
-            guard let work else { return }
-            await sides.wait(forWork: work, of: try sides.catalog.count("busy = 1"))
-        }
-    }
-
-    private func liveWorker(of queue: String, after known: Temporal.PollerInfo) async throws -> String? {
+    func wait(quietTime: Nanoseconds, atMost bound: Nanoseconds? = nil, check: () throws -> Void = {}) async throws {
+        guard !sides.isForced else { return }
         let clock = sides.context.environment.clock
-        let end = clock.now + Self.probeTime
+        var polled = try await polledQueues()
+        var (heardAt, last) = (clock.now, polled.max { $0.poller.time < $1.poller.time })
+        while let worker = last, !polled.isEmpty {
+            let end = clock.now + Self.probeTime
+            let answers = try await sides.context.map(polled, width: 128) {
+                try await answersQuery(on: $0.queue) ? $0 : nil
+            }
+            if clock.now < end { await sides.context.pause(end - clock.now) }
+            let (times, lookedAt) = (Dictionary(polled.map { (UTF8Key($0.queue), $0.poller.time) }) { $1 }, clock.now)
+            polled = try await polledQueues()
+            if let live = answers.compactMap({ $0 }).first
+                ?? polled.first(where: { $0.poller.time > times[UTF8Key($0.queue)] ?? -1 })
+            {
+                (heardAt, last) = (clock.now, live)
+            } else if lookedAt >= heardAt + quietTime {
+                return
+            }
+            try check()
+            try await sides.wait(
+                "the source's workers to stop\(quietTime > 0 ? " for \(quietTime / .seconds(1)) s" : ""), "
+                    + "such as '\((last ?? worker).poller.identity)' on task queue '\((last ?? worker).queue)'."
+                    + (sides.query.isEmpty ? "" : " If workflows that stay need this worker, use --force."),
+                atMost: bound)
+            await sides.context.pause(min(quietTime / 20, .seconds(10)))
+        }
+    }
+
+    private func answersQuery(on queue: String) async throws -> Bool {
         let codes = try await sides.context.map(try sides.catalog.samples(of: queue)) { row in
             await sides.source.probe(
                 Temporal.QueryWorkflowRequest(
                     namespace: sides.source.namespace, execution: row.name, query: .init(queryType: "__stack_trace")),
                 timeout: Self.probeTime)
         }
-        if clock.now < end { await sides.context.pause(end - clock.now) }
-        let newest = try await newestPoller(of: queue) ?? known
         // A query that the worker fails has the code INVALID_ARGUMENT.
-        guard codes.contains(.ok) || codes.contains(.invalidArgument) || newest.time > known.time else { return nil }
-        return "'\(newest.identity)' on task queue '\(queue)'"
+        return codes.contains(.ok) || codes.contains(.invalidArgument)
     }
 
     private func newestPoller(of queue: String) async throws -> Temporal.PollerInfo? {

@@ -42,7 +42,7 @@ package final class FileImport {
         return String(cString: absolute)
     }
 
-    package func run(from source: String, checksOnly: Bool) async throws -> ImportReport {
+    package func run(from source: String, checksOnly: Bool, allowsRename: Bool = false) async throws -> ImportReport {
         (report.namespace, report.source) = (target.namespace, source)
         let namespace = try await target.call(
             Temporal.DescribeNamespaceRequest(namespace: target.namespace), tolerating: [.notFound])
@@ -70,6 +70,9 @@ package final class FileImport {
         if let manifest, manifest.isMove {
             moveSuffix = " (move \(manifest.id))"
             children = try AwaitedChildren()
+            if !allowsRename, !manifest.namespace.isExactly(target.namespace) {
+                report.add(.setting, CutoverOptions.renameProblem(from: manifest.namespace, to: target.namespace))
+            }
             if let last = try await target.read(), last.source.hasSuffix(moveSuffix) {
                 isRepetition = !last.closesNamespace || [.releasing, .released, .done].contains(last.phase)
                 // Other shards have released their runs, and a recovery has cost the home that decision.
@@ -84,6 +87,7 @@ package final class FileImport {
             return report
         } else {
             try await settings?.apply(to: target, context)
+            for difference in try await settings?.differences(on: target) ?? [] { report.warn(difference) }
             try await transfer(supply, moving: manifest?.isMove == true ? settings : nil)
         }
         if seenCount == 0, manifest == nil {

@@ -44,11 +44,13 @@ struct DeploymentSettings {
             }
             guard let present = try await target.deployment(deployment.name) else { return }
             let isUnrouted = present.routingConfig?.revisionNumber == 0
-            if present.managerIdentity.isEmpty, isUnrouted || present.lastModifierIdentity == TemporalSource.identity {
-                try await route(like: deployment, isFirst: isUnrouted, on: target)
-            } else if present.routes != deployment.routes {
-                context.reporter.warn("worker deployment '\(deployment.name)' keeps the other routing that it has here")
-            }
+            guard
+                isUnrouted && present.managerIdentity.isEmpty
+                    || present.isRoutedByImport && !present.isRouted(like: deployment)
+            else { return }
+            // Only its manager may route a deployment.
+            if !present.managerIdentity.isEmpty { try await setManager("", of: deployment.name, on: target) }
+            try await route(like: deployment, isFirst: isUnrouted, on: target)
         }
     }
 
@@ -92,9 +94,13 @@ struct DeploymentSettings {
                 namespace: target.namespace, deploymentName: name, buildID: routes.current, identity: identity,
                 ignoreMissingTaskQueues: true))
         try await target.call(ramp(routes.ramping, routes.percentage))
+        try await setManager(deployment.managerIdentity, of: name, on: target)
+    }
+
+    private func setManager(_ manager: String, of name: String, on target: any NamespaceClient) async throws {
         var request = Temporal.SetWorkerDeploymentManagerRequest(
-            namespace: target.namespace, deploymentName: name, identity: identity)
-        request.newManagerIdentity = .managerIdentity(deployment.managerIdentity)
+            namespace: target.namespace, deploymentName: name, identity: TemporalSource.identity)
+        request.newManagerIdentity = .managerIdentity(manager)
         try await target.call(request)
     }
 
@@ -105,11 +111,22 @@ struct DeploymentSettings {
             if let queues, version.taskQueueInfos.allSatisfy({ queues.contains($0) }) { continue }
             found.append("version '\(version.version)' is missing here, or lacks a task queue")
         }
+        for deployment in deployments
+        where try await target.deployment(deployment.name).map({ $0.routes != deployment.routes }) ?? true {
+            found.append(
+                "worker deployment '\(deployment.name)' has another current or ramping version here than on the source: check it"
+            )
+        }
         return found
     }
 }
 
 extension Temporal.WorkerDeploymentInfo {
+    fileprivate var isRoutedByImport: Bool { lastModifierIdentity == TemporalSource.identity }
+    fileprivate func isRouted(like other: Self) -> Bool {
+        routes == other.routes && managerIdentity == other.managerIdentity
+    }
+
     /// An empty build id stands for workers without a version. Old servers name a version only by one text.
     fileprivate var routes: (current: String, ramping: String, percentage: Float) {
         func build(_ named: Temporal.WorkerDeploymentVersion?, _ text: String) -> String {

@@ -132,7 +132,7 @@ package struct NamespaceSettings {
     }
 
     /// A namespace that exists keeps what it has. Its retention never falls, because that would delete its runs.
-    private func applyNamespace(to target: any NamespaceClient, _ context: TransferContext) async throws {
+    func applyNamespace(to target: any NamespaceClient, _ context: TransferContext) async throws {
         let (info, retention) = (namespace.namespaceInfo ?? .init(), namespace.config?.workflowExecutionRetentionTtl)
         guard let present = try await target.describeNamespace() else {
             try await target.call(
@@ -163,7 +163,7 @@ package struct NamespaceSettings {
         var found = try await differingAttributes(on: target).map {
             "search attribute '\($0.name)' is missing here, or has another type"
         }
-        found += try await deployments.differences(on: target)
+        found += try await deployments.differences(on: target) + differingQueues(on: target)
         for schedule in schedules where !isFromFile {
             let copy = try await SourceSchedule.read(schedule.id, on: target)
             if copy?.isWaiting != false {

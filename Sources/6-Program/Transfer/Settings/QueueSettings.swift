@@ -5,14 +5,6 @@ import RaftoralTransport
 
 // The rate limits and fairness weights of task queues. Temporal's API cannot list queues, so the caller names those of the runs.
 extension NamespaceSettings {
-    package static func copyQueues(
-        _ names: [String], from source: any NamespaceClient, to target: any NamespaceClient, _ context: TransferContext
-    ) async throws {
-        var settings = Self()
-        try await settings.readQueues(names, from: source, context)
-        try await settings.applyQueues(to: target, context)
-    }
-
     package mutating func readQueues(_ names: [String], from source: any NamespaceClient, _ context: TransferContext)
         async throws
     {
@@ -20,6 +12,15 @@ extension NamespaceSettings {
         for type in [Temporal.TaskQueueType.workflow, .activity, .nexus] {
             queues += try await context.map(fresh) { try await source.configuration(of: $0, type) }.compactMap { $0 }
         }
+    }
+
+    func differingQueues(on target: any NamespaceClient) async throws -> [String] {
+        var found: [String] = []
+        for queue in queues where try await target.configuration(of: queue.taskQueue, queue.taskQueueType) != queue {
+            found.append(
+                "task queue '\(queue.taskQueue)' has other limits or weights here than on the source: check them")
+        }
+        return found
     }
 
     /// A queue that has a configuration on the target keeps it.

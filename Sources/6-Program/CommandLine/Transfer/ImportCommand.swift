@@ -96,9 +96,8 @@ struct ImportCommand: ClientCommand {
         let temporal = try server.map { try source.connect(to: $0, namespace: namespace, client, context) }
         defer { temporal?.close() }
         if undo {
-            if temporal != nil { context.reporter.note(ImportUndo.caveats) }
-            if !yes { try await context.requireConsent("to undo the import into namespace '\(namespace)'") }
-            return try await ImportUndo(source: temporal, target: target, context: context).run()
+            return try await ImportUndo(source: temporal, target: target, context: context).run(
+                checksOnly: check, asks: !yes)
         }
         guard let temporal else {
             let selection = FileSelection(

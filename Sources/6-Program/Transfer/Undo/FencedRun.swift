@@ -76,6 +76,7 @@ struct FencedRun {
             }
         }
         if resetID == nil { try await repeatSignals() }
+        try await restorePauses(doubt: doubt)
         // A reset carries neither of these over.
         let cut = events.indices.filter { events[$0].eventID > resetID ?? 0 }
         if cut.contains(where: { events[$0].eventType == .activityTaskCompleted }) {
@@ -111,6 +112,73 @@ struct FencedRun {
                 namespace: source.namespace, workflowExecution: run, reason: "raftoral import --undo",
                 workflowTaskFinishEventID: eventID, requestID: "undo-" + execution.runID,
                 identity: TemporalSource.identity))
+    }
+
+    // MARK: - What a reset loses
+
+    private func original() async throws -> Temporal.DescribeWorkflowExecutionResponse {
+        try await source.describe(workflowID: execution.workflowID, runID: execution.runID)?.value ?? .init()
+    }
+
+    private var wasPaused: Bool {
+        events.last { [.workflowExecutionPaused, .workflowExecutionUnpaused].contains($0.eventType) }?.eventType
+            == .workflowExecutionPaused
+    }
+
+    func risks() async throws -> [String] {
+        let (found, resetID) = (try await original(), Self.resetEventID(in: events[...]) ?? 0)
+        var risks = found.startedActivities.map {
+            "the attempt of activity '\($0.activityID)' that is under way would run again"
+        }
+        if wasPaused || found.pendingActivities.contains(where: \.paused) {
+            risks.append("a reset ends its pause, which the undo tries to restore")
+        }
+        if !found.pendingChildren.isEmpty { risks.append("it could no longer signal or cancel its open children") }
+        let repeatsStep = events.contains {
+            guard $0.eventID > resetID else { return false }
+            guard case .markerRecordedEventAttributes(let marker)? = $0.attributes else {
+                return $0.eventType == .activityTaskCompleted
+            }
+            return ["LocalActivity", "core_local_activity"].contains(marker.markerName)
+        }
+        return risks + (repeatsStep ? ["an activity or a local activity that has completed would run again"] : [])
+    }
+
+    /// It also pauses an activity whose last attempt a worker had. The new run may have yet to schedule an activity: then the workflow pauses.
+    private func restorePauses(doubt: (String) -> Void) async throws {
+        let found = try await original()
+        let spent = found.startedActivities.filter { $0.maximumAttempts > 0 && $0.attempt >= $0.maximumAttempts }
+        let (reason, refusals): (_, [GRPCCode]) = (
+            "raftoral import --undo",
+            [.notFound, .unimplemented, .permissionDenied, .invalidArgument, .failedPrecondition]
+        )
+        var free: [String] = []
+        for activity in found.pendingActivities where activity.paused || spent.contains(activity) {
+            var request = Temporal.PauseActivityRequest(
+                namespace: source.namespace, execution: execution.newest, identity: TemporalSource.identity,
+                reason: reason)
+            request.activity = .id(activity.activityID)
+            if try await source.call(request, tolerating: refusals) == nil {
+                free.append("activity '\(activity.activityID)'")
+            } else if !activity.paused {
+                doubt(
+                    "activity '\(activity.activityID)' is paused, because its last attempt was under way: complete or unpause it"
+                )
+            }
+        }
+        guard wasPaused || !free.isEmpty else { return }
+        try await source.call(
+            Temporal.PauseWorkflowExecutionRequest(
+                namespace: source.namespace, workflowID: execution.workflowID,
+                identity: TemporalSource.identity, reason: reason, requestID: execution.runID), tolerating: refusals)
+        let what = free.isEmpty ? "the workflow" : free.joined(separator: " and ")
+        if try await source.describe(workflowID: execution.workflowID, runID: "")?.value.info.status != .paused {
+            doubt("the source refuses to pause \(what), which will run: decide about it before you start the workers")
+        } else if !free.isEmpty {
+            doubt(
+                "the workflow is paused, because it would run \(what), which was paused or had its last attempt under way"
+            )
+        }
     }
 
     // MARK: - Runs without a workflow task

@@ -27,7 +27,7 @@ package final class ImportUndo {
         (self.source, self.target, self.context) = (source, target, context)
     }
 
-    package func run() async throws -> ImportReport {
+    package func run(checksOnly: Bool, asks: Bool) async throws -> ImportReport {
         guard let record = try await target.read() else {
             throw TransferFailure("namespace '\(target.namespace)' has no import to undo: check --namespace")
         }
@@ -39,6 +39,14 @@ package final class ImportUndo {
         guard source.map({ $0.name == record.source }) ?? (record.sourceRetentionMilliseconds == 0) else {
             throw TransferFailure("the import is from \(record.source): name that by --from and --from-namespace")
         }
+        var preview = ImportReport(outcome: .checked)
+        if let source, record.phase == .copying || record.phase == .undoing {
+            preview = try await self.preview(on: source)
+        }
+        if checksOnly { return preview }
+        if source != nil { context.reporter.note(Self.caveats) }
+        for warning in preview.warnings { context.reporter.warn(warning) }
+        if asks { try await context.requireConsent("to undo the import into namespace '\(target.namespace)'") }
         if record.phase == .copying || record.phase == .undoing {
             // The decision is final, so a source that does not answer must show before it.
             if let source { try await source.call(Temporal.DescribeNamespaceRequest(namespace: source.namespace)) }
@@ -46,6 +54,7 @@ package final class ImportUndo {
                 source: record.source, query: record.query, closesNamespace: record.closesNamespace,
                 sourceRetentionMilliseconds: record.sourceRetentionMilliseconds)
             try await target.update(phase: .undoing)
+            if record.closesNamespace { try await target.close() }
             if let source { try await resumeRuns(on: source) }
             // The schedules of a plain copy wait for good, and look like those of earlier imports.
             if source != nil || record.closesNamespace { try await resumeSchedules() }
@@ -55,11 +64,27 @@ package final class ImportUndo {
             report.held += page.count
             for run in page { report.add(.held, workflowID: run.workflowID, runID: run.runID, run.problem) }
         }
+        if MoveStanding(of: target).closed { report.warn(MoveStanding(of: target).advice) }
         if record.endedCount > 0 { report.warn("the copies of ended runs stay here until the retention deletes them") }
         return report
     }
 
     // MARK: - Runs
+
+    /// Names what the resets would repeat or lose.
+    private func preview(on source: TemporalSource) async throws -> ImportReport {
+        var preview = ImportReport(outcome: .checked)
+        try await target.heldRuns { page in
+            try await context.each(page.filter(isLeft)) { [self] held in
+                let run = try await FencedRun(held, on: source)
+                guard run.importID != nil || run.isEndedByParent else { return }
+                for risk in try await run.risks() { preview.warn("workflow '\(held.workflowID)': \(risk)") }
+                preview.running += 1
+                context.reporter.progress("Checking fenced runs", done: preview.running, of: nil)
+            }
+        }
+        return preview
+    }
 
     private func isLeft(_ run: HeldRun) -> Bool {
         [.saved, .fenced, .failed].contains(run.stage) && !keptRunIDs.contains(run.runID)

@@ -1,3 +1,4 @@
+import RaftoralProtobuf
 import RaftoralBase
 import RaftoralMessages
 import RaftoralTransport
@@ -68,8 +69,14 @@ package final class ImportTarget: NamespaceClient {
     package func begin(source: String, query: String, closesNamespace: Bool, sourceRetentionMilliseconds: Int64 = 0)
         async throws -> ImportRecord
     {
+        let known = MoveStanding(of: self).isUnfinished ? record.id : nil
         try await change {
-            BeginImportRequest(
+            // The operator may have taken long to answer a question.
+            guard known == nil || known == record.id && MoveStanding(of: self).isUnfinished else {
+                throw TransferFailure(
+                    "another command has ended the import into namespace '\(namespace)' meanwhile: see --status")
+            }
+            return BeginImportRequest(
                 namespace: namespace, source: source, query: query, closesNamespace: closesNamespace,
                 sourceRetentionMilliseconds: sourceRetentionMilliseconds,
                 epoch: Epoch(rawValue: record.epoch.rawValue + 1))
@@ -94,11 +101,11 @@ package final class ImportTarget: NamespaceClient {
     }
 
     /// Each request names the state that it follows, so a delayed one does nothing. One whose answer was lost is made anew.
-    private func change<Request: MethodRequest>(_ next: () -> Request?) async throws
+    private func change<Request: MethodRequest>(_ next: () throws -> Request?) async throws
     where Request.Answer == ImportRecord {
         for attempt in 1...5 {
             try await read()
-            guard let request = next() else { return }
+            guard let request = try next() else { return }
             guard let answer = try await call(request, tolerating: attempt < 5 ? [.failedPrecondition] : []) else {
                 continue
             }

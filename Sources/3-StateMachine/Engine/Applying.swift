@@ -56,7 +56,9 @@ extension ExecutionMachine {
                 let kind: WorkflowKind? =
                     if case .start(let start) = command { .init(type: start.type, queue: Execution.functionQueue) } else
                     { nil }
-                if let reason = obstacle(to: Target(command), starting: kind) { throw .unavailable(reason) }
+                if let reason = availability.obstacle(to: Target(command), starting: kind) {
+                    throw .unavailable(reason)
+                }
             }
             if let run { change.allow(affordable(receivers(of: command, run), beside: run, lookUp)) }
             result = try swiftCommands.perform(command, &change)
@@ -116,7 +118,7 @@ extension ExecutionMachine {
                 reached("an entry of the leader meets a frozen run")
                 throw .moved
             }
-            if run?.isHeld == true || scope.isClosed { try requireAvailability(for: command) }
+            if run?.isHeld == true || scope.isClosed { try availability.require(for: command) }
             if let run { change.allow(affordable(command.receivers(from: run), beside: run, lookUp)) }
             result = try perform(rules.obeysAllFields ? command : Rules.withoutNewFields(command), &change)
         } catch {

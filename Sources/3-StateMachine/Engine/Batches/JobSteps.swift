@@ -77,7 +77,7 @@ extension ExecutionCommand.BatchStep: AnyLevelCommand {
             reached("a batch step comes late or twice")
             throw .outdated
         }
-        if let reason = engine.obstacle(to: runTarget) {
+        if let reason = engine.availability.obstacle(to: runTarget) {
             reached("a batch step meets a held run or an import")
             keeper.didPutOff(step, reason: reason)
             throw .exhausted(reason)

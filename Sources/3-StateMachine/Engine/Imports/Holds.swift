@@ -91,34 +91,7 @@ extension ExecutionState {
     @inline(__always) package var isBackdated: Bool { transfer?.isBackdated == true }
 }
 
-extension ExecutionMachine {
-    /// Why no command may act on the target now. This is the one place that decides it.
-    func obstacle(to target: Target, starting kind: WorkflowKind? = nil) -> String? {
-        guard rules.readsStore else { return nil }
-        let run = target.name(in: scope.number).flatMap(lookUp).flatMap { $0.namespace === scope ? $0 : nil }
-        if let run, run.isHeld {
-            reached("a command meets a held run")
-            return run.hold.refusal
-        }
-        guard scope.isClosed, run?.isRunning != true, case .workflow(let id, _) = target else { return nil }
-        return scope.isClosed(for: run?.request.workflowKind ?? kind) ? scope.closedRefusal(of: id) : nil
-    }
-
-    /// For the workflow that the entry names.
-    package func isUnavailable(_ workflowID: String, starting kind: WorkflowKind) -> Bool {
-        obstacle(to: .workflow(id: workflowID, runID: ""), starting: kind) != nil
-    }
-
-    func requireAvailability(for command: ExecutionCommand) throws(ExecutionRejection) {
-        let (traits, target) = (command.traits, command.runTarget)
-        if traits.contains(.passesHolds) { return }
-        if traits.contains(.passesHoldsIfEnded), target.name(in: scope.number).flatMap(lookUp)?.isRunning == false {
-            return
-        }
-        let kind: WorkflowKind? = if case .start(let start) = command { start.request.workflowKind } else { nil }
-        if let reason = obstacle(to: target, starting: kind) { throw .unavailable(reason) }
-    }
-}
+extension ExecutionMachine { package var availability: Availability { Availability(engine: self) } }
 
 extension Deliveries {
     /// Whether the receiver of the message is held, or may yet be imported.

@@ -10,7 +10,7 @@ import RaftoralWorkflows
 /// new leader continues with the runs that are still held.
 ///
 /// A running run arrives *held*: it keeps its tasks, deadlines and messages, but none takes effect. One function,
-/// `ExecutionMachine.obstacle(to:)`, refuses the commands that would change it. The journal of the import is part of
+/// `Availability.obstacle`, refuses the commands that would change it. The journal of the import is part of
 /// the namespace's record, and accepts only the first of two decisions: release or undo.
 ///
 /// The first read of a run is stored as a held run, too. The read after the fence replaces its state and its whole
@@ -21,8 +21,7 @@ import RaftoralWorkflows
 ///
 /// - Time passes for a held run. Its timers and timeouts that are due fire at the release. Only the schedule-to-start
 ///   and heartbeat timeouts of its activities begin again.
-/// - A parent keeps waiting for a child that has not been imported. It misses the end of one that arrives ended after
-///   the parent's release.
+/// - A parent keeps waiting for a child that has not been imported. `WaitReconciler` brings the end of one that arrives late.
 /// - An ended run sends nothing, so a message that it had not delivered on the source is lost.
 /// - Messages of other runs, schedules and batch jobs wait for a held run. Callers get `UNAVAILABLE`.
 /// - Quotas refuse only a first read. A released run counts for its concurrency limit, even beyond it.

@@ -150,7 +150,8 @@ extension Schedules: Scheduler {
         )
         switch isNamed ? schedule.progress.operation : nil {
         case .some
-        where isLocal && engine.isUnavailable(advance.workflowID, starting: definition.action.request.workflowKind):
+        where isLocal
+            && engine.availability.isUnavailable(advance.workflowID, starting: definition.action.request.workflowKind):
             rests = true
         case .start(let place) where !isLocal:
             // The run id of a repeated entry is taken.

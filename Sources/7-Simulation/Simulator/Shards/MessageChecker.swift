@@ -65,6 +65,8 @@ final class MessageChecker {
     private func noteCauses(in run: Execution, isNew: Bool) {
         namespace = run.state.namespace
         let own = name(run.state.runID)
+        // A run that is brought back from an export repeats its later steps.
+        if run.hold.isImported { runs[own] = nil }
         if isNew, run.state.transfer == nil, run.history.isWhole { runs[own] = Progress() }
         guard var progress = runs[own] else { return }
         if !run.isRunning { note(.ended(run: own)) }

@@ -11,6 +11,8 @@ SOURCE_SETTINGS = [
     # A new namespace or search attribute can be used at once.
     "system.forceSearchAttributesCacheRefreshOnRead=true",
     'system.namespaceCacheRefreshInterval="1s"',
+    "frontend.activityAPIsEnabled=true",
+    "frontend.WorkflowPauseEnabled=true",
     # The default is 10 lists a second.
     "frontend.namespaceRPS.visibility=1000",
 ]
@@ -24,6 +26,9 @@ def source_server(processes, *flags, settings=()):
 
 class Move:
     """One namespace. `source` and `target` are the addresses that the command gets: a test may set them to those of proxies."""
+
+    # The tests know when their workers have stopped, and end their attempts themselves.
+    flags = ("--quiet-time", "0", "--wait", "10m")
 
     def __init__(self, processes, source, target, namespace):
         self.processes, self.source, self.target, self.namespace = processes, source, target, namespace
@@ -48,7 +53,7 @@ class Move:
 
     def launch(self, *flags):
         return self.processes.launch(
-            "import", "--from", self.source, "--namespace", self.namespace, "--address", self.target, *flags
+            "import", "--from", self.source, "--namespace", self.namespace, "--address", self.target, *self.flags, *flags
         )
 
     def run(self, *flags, code=0, within=PATIENCE):

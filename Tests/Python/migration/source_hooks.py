@@ -27,7 +27,7 @@ def proxied(move, hook=lambda call: None):
         yield proxy
 
 
-def kill(move, proxy, is_last):
+def kill(move, proxy, is_last, *flags):
     """Kills the command when the source has served the chosen call. Returns false if the command has finished before."""
     launched, before = threading.Event(), proxy.inner
 
@@ -40,7 +40,7 @@ def kill(move, proxy, is_last):
             call.fail(grpc.StatusCode.UNAVAILABLE)
 
     proxy.inner = hook
-    program = move.launch("--yes")
+    program = move.launch("--yes", *flags)
     launched.set()
     code, proxy.inner = program.wait(), before
     assert code in (0, -9), program.out.text + program.err.text

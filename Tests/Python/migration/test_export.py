@@ -1,6 +1,7 @@
 """`raftoral export`, and `raftoral import` from exports, histories and backups."""
 
 import asyncio
+import json
 import re
 import shutil
 import sqlite3
@@ -13,6 +14,7 @@ import grpc
 import pytest
 from google.protobuf import json_format
 from temporalio import workflow
+from temporalio.api.common.v1 import Payloads
 from temporalio.client import WorkflowHistory
 from temporalio.worker import Replayer, UnsandboxedWorkflowRunner
 
@@ -314,3 +316,55 @@ def test_an_imported_swift_run_is_neither_reset_nor_repaired(old, new):
     refusal = player.attempt("ResetWorkflowExecution", workflow_execution=player.execution, workflow_task_finish_event_id=2)
     assert "was imported" in refusal.message and "start the workflow again" in refusal.message
     assert player.describe().workflow_execution_info.HasField("close_time")
+
+
+def test_late_calls_of_a_move_do_nothing_and_the_old_cluster_stays_closed(old, new, processes):
+    old["order"].start()
+    calls = []
+    with Proxy(old.node.address, calls.append) as proxy:
+        assert processes.run("export", "--move", "--out", "first.jsonl", *old.flags, "--address", proxy.address)[0] == 0
+    old.run("export", "--undo", "--yes")
+    late = [old.node.channel.unary_unary(call.path).future(call.data) for call in calls if call.method in ("HoldRun", "SetGate")]
+    assert [call.code() for call in late] == [grpc.StatusCode.FAILED_PRECONDITION] * 2 and not old.holds("order")
+    old.run("export", "--move", "--out", "second.jsonl")
+    assert "later move" in old.run("export", "--finish", "first.jsonl", "--yes", code=1)[1]
+    assert counts(new.take("second.jsonl")) == (1, 0, 0)
+    old.run("export", "--finish", "second.jsonl", "--yes")
+    assert "is finished" in old.run("export", "--undo", "--yes", code=1)[1]
+    assert old["order"].attempt("StartWorkflowExecution", **old["order"].start_request()).code == grpc.StatusCode.UNAVAILABLE
+    new.run("export", "--move", "--out", "back.jsonl")
+    old.take("back.jsonl")
+    old["next"].start()
+
+
+@pytest.mark.parametrize("out", ["runs.jsonl", "folder"])
+def test_unknown_fields_survive_an_export(old, new, out):
+    old["order"].start(input=Payloads.FromString(b"\xf2\x7f\x03new"))
+    old.run("export", "--out", out)
+    new.take(out)
+    assert new.events("order")[0].workflow_execution_started_event_attributes.input.SerializeToString() == b"\xf2\x7f\x03new"
+
+
+def test_a_history_of_temporal_1_20_is_read(old, tmp_path):
+    kinds = {
+        "WorkflowExecutionStarted": {"workflowType": {"name": "Order"}, "taskQueue": {"name": "q"}, "originalExecutionRunId": str(uuid.uuid4())},
+        "WorkflowTaskScheduled": {}, "WorkflowTaskStarted": {"scheduledEventId": 2},
+        "WorkflowTaskCompleted": {"scheduledEventId": 2, "startedEventId": 3, "workerVersioningId": {"workerBuildId": "1"}},
+        "WorkflowExecutionUpdateAccepted": {"protocolInstanceId": "u"}, "WorkflowExecutionUpdateCompleted": {"meta": {"updateId": "u"}}}
+    events = [{"eventId": number, "eventTime": "2023-03-01T10:00:00Z", "eventType": kind, f"w{kind[1:]}EventAttributes": kinds[kind]}
+              for number, kind in enumerate(kinds, 1)]
+    (tmp_path / "old.json").write_text(json.dumps({"events": events}))
+    old.take("old.json", "--workflow-id", "order")
+    assert old.events("order")[5].workflow_execution_update_completed_event_attributes.accepted_event_id == 5
+
+
+def test_a_released_parent_hears_of_a_child_that_arrives_ended(old, new):
+    old["parent"].run(command("start_child_workflow_execution", **old["child"].start_request()))
+    old["parent"].history(having="child_workflow_execution_started")
+    for name in "parent", "child":
+        old.run("export", "--out", f"{name}.jsonl", "--query", f"WorkflowId = '{name}'")
+        new.take(f"{name}.jsonl")
+        if name == "parent":
+            new.run("import", "--held", "release", "--yes")
+            old["child"].complete(old["child"].task(), END)
+    new["parent"].history(having="child_workflow_execution_completed")

@@ -37,16 +37,19 @@ def test_neither_a_check_nor_an_unanswered_question_changes_anything(move):
     assert move.here().attempt("DescribeNamespace").code == grpc.StatusCode.NOT_FOUND
 
 
-def test_the_answer_yes_begins_the_move(move):
+def test_a_terminal_is_asked_before_each_irreversible_step_and_a_script_once(move):
     move.there().start()
     move.until_listed(1)
     words = move.run(code=1).command
     keyboard, terminal = os.openpty()
-    os.write(keyboard, b"yes\n")
-    subprocess.run(words, stdin=terminal, check=True, timeout=PATIENCE)
+    for step, there in ("copied", "running"), ("switched", "terminated"):
+        os.write(keyboard, b"yes\nno\n")
+        assert subprocess.run(words, stdin=terminal, check=False, timeout=PATIENCE).returncode == 1
+        assert (move.report("--status")["step"], status(move.there()), is_held(move.here())) == (step, there, True)
     os.close(keyboard)
     os.close(terminal)
-    assert (status(move.there()), status(move.here())) == ("terminated", "running")
+    subprocess.run(words, input=b"yes\n", check=True, timeout=PATIENCE)
+    assert not is_held(move.here())
 
 
 def test_a_cluster_is_not_its_own_source(move):

@@ -26,10 +26,10 @@ def waiting_import(move, count):
     return program, lambda: busy.call("RespondActivityTaskCompleted", task_token=token)
 
 
-def update_schedule(player):
+def assert_update_waits(player):
     definition = schedule(player).schedule
     definition.ClearField("state")
-    player.call("UpdateSchedule", schedule_id=player.name, schedule=definition)
+    assert player.attempt("UpdateSchedule", schedule_id=player.name, schedule=definition).code == grpc.StatusCode.UNAVAILABLE
 
 
 def is_paused(player):
@@ -40,14 +40,14 @@ def schedule_ids(move):
     return sorted(entry.schedule_id for entry in move.here().call("ListSchedules").schedules)
 
 
-def test_an_attempt_and_an_update_of_a_schedule_during_the_wait_are_noticed(move):
+def test_an_attempt_during_the_wait_is_noticed_and_the_copy_of_a_schedule_stays_paused(move):
     there = move.there()
     there.run(there.schedule())
     move.there("idle").start()
     create_schedule(move.there("tick"))
     with proxied(move) as proxy:
         program, end_attempt = waiting_import(move, 2)
-        update_schedule(move.here("tick"))
+        assert_update_waits(move.here("tick"))
         token = there.activity_task().task_token
         end_attempt()
         wait_for("the command waits again", lambda: "of workflow 'order'" in program.err.text)
@@ -149,15 +149,12 @@ def test_a_repetition_brings_new_schedules_and_leaves_what_was_changed_here(move
     assert here.call("DescribeNamespace").config.workflow_execution_retention_ttl.seconds == 7200
 
 
-def test_undo_deletes_neither_an_updated_schedule_nor_one_that_the_source_lacks(move):
-    for name in ("plain", "updated"):
-        create_schedule(move.there(name))
+def test_undo_deletes_no_schedule_that_the_source_lacks(move):
+    create_schedule(move.there("plain"))
     stop_before_the_release(move)
     create_schedule(move.here("foreign"), paused=True, notes=schedule(move.here("plain")).schedule.state.notes)
-    update_schedule(move.here("updated"))
-    report = move.report("--undo", "--yes", code=1)
-    assert report["schedules"] == 2 and "'updated' was changed here" in report["problems"][0]["message"]
-    assert schedule_ids(move) == ["foreign", "updated"]
+    assert move.report("--undo", "--yes")["schedules"] == 1
+    assert schedule_ids(move) == ["foreign"]
 
 
 def test_undo_keeps_the_saved_child_of_a_parent_that_the_source_has_deleted(move):
@@ -179,7 +176,7 @@ def test_undo_shuts_out_an_import_that_waits(move):
     create_schedule(move.there("tick"))
     with proxied(move) as proxy:
         program, end_attempt = waiting_import(move, 0)
-        update_schedule(move.here("tick"))
+        assert_update_waits(move.here("tick"))
         move.run("--undo", "--yes")
         end_attempt()
         assert program.wait() == 1 and "taken over" in program.err.text

@@ -75,11 +75,13 @@ package final class TemporalSource: NamespaceClient {
             let end = deadline ?? clock.now + .seconds(Self.retrySecondsMax)
             deadline = end
             guard isRepeated(path, after: status), clock.now < end else { throw failure(status, of: method) }
-            if status.code == .resourceExhausted, status.cause != .busyWorkflow, !hasOwnLimit {
+            let isThrottled = status.code == .resourceExhausted && status.cause != .busyWorkflow && !hasOwnLimit
+            if isThrottled {
                 pace.throttled(at: clock.now)
             }
             if !hasWarned {
-                context.reporter.warn("the source \(address) answers '\(status)': trying again")
+                context.reporter.warn(
+                    "the source \(address) answers '\(status)': \(isThrottled ? "slowing down and " : "")trying again")
             }
             hasWarned = true
             await context.pause(backoff)

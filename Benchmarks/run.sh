@@ -51,6 +51,8 @@ case ${1:-} in
         measure storage.archive "${scale[@]}" "${rows[@]}" ;;
     disasters) ## the pause of a planned switch, and an extract from a distant bucket (6 minutes)
         RAFTORAL=$built/raftoral measure pytest -qs Tests/Python/backups/measure_disasters.py ;;
+    cutover) ## the pause of 1,000 workflows that move from Temporal's server (5 minutes); FORMER=PROGRAM
+        RAFTORAL=$built/raftoral measure pytest -qs Tests/Python/migration/measure_pause.py ;;
     import) ## export and import of 100,000 runs, beside the rate of workflows (4 GiB of disk); SCALE=0.01
         measure storage.imports "${scale[@]}" ;;
     raft) ## entries through three Raft cores in one process

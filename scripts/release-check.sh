@@ -119,7 +119,7 @@ benchmarks() {
 }
 copies() { make bench NAME=copies && make bench NAME=large-calls; }
 tenants() { make bench NAME=tenants; }
-exports() { make bench NAME=import; }
+exports() { make bench NAME=import && make bench NAME=cutover; }
 soak() { make bench NAME=soak; }
 
 all=(dist packages cluster versions migration adapters examples tutorials simulate fuzz models kills churn cold equal temporal moving

@@ -16,6 +16,7 @@ final class ActionCoverageTests: XCTestCase {
             "MarkRuns ImportSchedule ImportVersionQueue",
             "Only a move calls these. The scenarios move and overlap check the first two."
         ),
+        ("DecideLostAttempt", "Its action needs a restore, as in the plan `doubts` of `CommandCoverageTests`."),
         ("RecordWorkerHeartbeat", "It changes only a list in the leader's memory."),
         ("RespondActivityTaskCanceledById", "Its action succeeds only just after a request to cancel, which is rare."),
     ]

@@ -46,15 +46,17 @@ def test_a_silent_worker_is_awaited_while_ended_runs_are_copied(move):
 
 def test_a_moved_type_keeps_working_and_an_undo_opens_nothing_else(move):
     other = {"workflow_type": {"name": "Other"}}
-    move.there().run(child("part"))
+    move.there().start()
     move.there("other").start(**other)
-    move.until_listed(3)
+    move.until_listed(2)
     move.run(*GO, "--query", "WorkflowType = 'Order'")
     for number, step in enumerate([("--phase", "copy"), ("--phase", "switch"), ("--undo",)]):
         move.run(*GO, *step)
         move.here(f"order-{number}").run(child(f"part-{number}"))
         finish(move.here(f"part-{number}"))
-        assert status(move.here(f"part-{number}")) == "completed"
+        move.here(f"order-{number}").history("child_workflow_execution_completed")
+        finish(move.here(f"order-{number}"))
+        assert status(move.here(f"order-{number}")) == "completed"
         assert start_code(move.here("other"), **other) == Code.UNAVAILABLE
     move.run("--open", code=1)
     assert not move.report("--open", "--yes")["closed"] and start_code(move.here("new"), **other) == Code.OK

@@ -32,7 +32,16 @@ package struct Availability {
         {
             return
         }
-        let kind: WorkflowKind? = if case .start(let start) = command { start.request.workflowKind } else { nil }
+        var kind: WorkflowKind?
+        if case .start(let start) = command { kind = start.request.workflowKind }
+        if case .receiveMessage(let received) = command {
+            if !engine.scope.isClosedToMessages,
+                target.name(in: engine.scope.number).flatMap(engine.lookUp)?.isHeld != true
+            {
+                return
+            }
+            if case .startChild(let child)? = received.remote.message.content { kind = child.request.workflowKind }
+        }
         if let reason = obstacle(to: target, starting: kind) { throw .unavailable(reason) }
     }
 }

@@ -16,6 +16,9 @@ extension Namespace {
         return journal.gate?.openTypes.contains { $0.isExactly(kind.type) } != true
     }
 
+    /// Types that have moved start children of any type, as they did before this import.
+    var isClosedToMessages: Bool { isClosed && record.journal?.gate?.openTypes.isEmpty != false }
+
     package func closedRefusal(of workflowID: String) -> String {
         if record.journal?.isClosing == true {
             return "namespace '\(name)' is being imported, and workflow '\(workflowID)' does not run here yet: "

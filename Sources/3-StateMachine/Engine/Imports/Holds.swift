@@ -103,14 +103,14 @@ extension Deliveries {
         case .startChild(let child):
             if importedChild(child.workflowID, message, of: sender) != nil { return false }
             // The source may still run a workflow with the child's id.
-            if engine.scope.isClosed,
+            if engine.scope.isClosedToMessages,
                 engine.scope.isClosed(for: (receivers.first?.request ?? child.request).workflowKind),
                 engine.imports.journal?.phase != .releasing
             {
                 return true
             }
         case .signal, .cancel:
-            if engine.scope.isClosed, !receivers.contains(where: \.isRunning),
+            if engine.scope.isClosedToMessages, !receivers.contains(where: \.isRunning),
                 engine.scope.isClosed(for: receivers.first?.request.workflowKind)
             {
                 return true

@@ -149,12 +149,39 @@ def test_a_repetition_brings_new_schedules_and_leaves_what_was_changed_here(move
     assert here.call("DescribeNamespace").config.workflow_execution_retention_ttl.seconds == 7200
 
 
-def test_undo_deletes_no_schedule_that_the_source_lacks(move):
-    create_schedule(move.there("plain"))
+def test_undo_deletes_only_its_own_copies_of_schedules(move):
+    move.here().call("RegisterNamespace", workflow_execution_retention_period={"seconds": 86400})
+    create_schedule(move.here("foreign"), paused=True, notes="Paused by raftoral import: the original may still be active")
+    for name in "plain", "deleted":
+        create_schedule(move.there(name))
     stop_before_the_release(move)
-    create_schedule(move.here("foreign"), paused=True, notes=schedule(move.here("plain")).schedule.state.notes)
+    move.there().call("DeleteSchedule", schedule_id="deleted")
     assert move.report("--undo", "--yes")["schedules"] == 1
     assert schedule_ids(move) == ["foreign"]
+
+
+def test_calls_that_arrive_after_the_undo_stop_the_next_move_until_another_undo(move):
+    def delay(call):
+        if call.method in (FENCE, "PatchSchedule"):
+            late.append(call)
+        if call.method == FENCE:
+            call.fail(grpc.StatusCode.DATA_LOSS)
+
+    late = []
+    move.there().run(child("child"))
+    create_schedule(move.there("tick"))
+    move.until_listed(2)
+    with proxied(move, delay) as proxy:
+        move.run("--yes", code=1)
+        proxy.inner = lambda call: None
+        move.run("--undo", "--yes")
+        late[0].request.request_id = "late"
+        for call in late:
+            move.source_channel.unary_unary(call.path)(call.request.SerializeToString())
+        move.until_listed(2, "ExecutionStatus = 'Terminated'")
+        assert problems(move.report("--yes", code=1)) == [("fenced_elsewhere", "order"), ("setting", "")]
+        report = move.report("--undo", "--yes")
+    assert (report["running"], report["schedules"], status(move.there()), status(move.there("child"))) == (2, 1, "running", "running")
 
 
 def test_undo_keeps_the_saved_child_of_a_parent_that_the_source_has_deleted(move):

@@ -44,7 +44,11 @@ final class MovedSettings {
 
     /// Returns whether they can move.
     func check() async throws -> Bool {
-        let obstacles = try await current.obstacles(on: target, context)
+        var obstacles = try await current.obstacles(on: target, context)
+        for schedule in current.schedules
+        where target.record.phase == .undone && schedule.pause(by: target.record.id) != nil {
+            obstacles.append("schedule '\(schedule.id)': \(LateFences.problem)")
+        }
         for obstacle in obstacles { sides.report.add(.setting, obstacle) }
         return obstacles.isEmpty
     }
@@ -61,8 +65,7 @@ final class MovedSettings {
         try await copy()
         let known = Set(current.schedules.map(\.id))
         try await context.each(SourceSchedule.ids(on: target).filter { !known.contains($0) }) { [self] id in
-            guard let copy = try await SourceSchedule.read(id, on: target), copy.isWaiting,
-                copy.info.createTime?.milliseconds ?? 0 >= target.record.beganMilliseconds,
+            guard let copy = try await SourceSchedule.read(id, on: target), copy.isCopy(of: target.record),
                 try await SourceSchedule.read(id, on: sides.source) == nil
             else { return }
             try await target.call(

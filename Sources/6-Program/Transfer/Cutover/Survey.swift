@@ -142,6 +142,11 @@ final class Survey {
             // It has moved here, and has been deleted since.
             return try sides.catalog.set(name, .left)
         }
+        if !sides.isForced, run.fenceID == sides.target.record.id, sides.target.record.phase == .undone,
+            try await LateFences(source: sides.source, target: sides.target, context: sides.context).isStranded(name)
+        {
+            return obstruct(.fencedElsewhere, name, LateFences.problem)
+        }
         if !sides.isForced, try await sides.isFencedElsewhere(run) {
             return obstruct(
                 .fencedElsewhere, name,

@@ -23,9 +23,9 @@ package struct ScheduleMove {
 
     package func pause(on source: any NamespaceClient) async throws {
         try await context.each(schedules, showing: "Pausing schedules") { schedule in
-            guard let copy = try await SourceSchedule.read(schedule.id, on: target) else { return }
-            // A copy that an application has updated outlasts an undo, so only the journal shows that the import continues.
-            if !copy.isWaiting { try await target.update() }
+            guard try await SourceSchedule.read(schedule.id, on: target) != nil else { return }
+            // An undo may have begun.
+            try await target.update()
             try await SourceSchedule.pause(schedule.id, by: target.record.id, on: source, context)
         }
     }

@@ -18,6 +18,13 @@ package struct SourceSchedule {
     var info: Temporal.ScheduleInfo { description.info ?? .init() }
     var isWaiting: Bool { state.isWaiting }
 
+    /// It is the original of a schedule that has moved to another place.
+    var hasMoved: Bool { state.paused && state.notes.hasPrefix("Moved by raftoral (") }
+
+    func isCopy(of record: ImportRecord) -> Bool {
+        isWaiting && info.createTime?.milliseconds ?? 0 >= record.beganMilliseconds
+    }
+
     var waitingCopy: Temporal.Schedule {
         var (copy, state) = (description.schedule ?? .init(), state)
         (state.paused, state.notes) = (true, Temporal.ScheduleState.waitingNotes)

@@ -22,6 +22,9 @@ package final class TemporalSource: NamespaceClient {
     /// How long an import repeats a call that its source throttles or cannot serve.
     static let retrySecondsMax: UInt64 = 120
 
+    /// The deadline of a call by which an import changes its source. An undo waits that long for the calls of an earlier command.
+    static let changeTimeMax = Nanoseconds.seconds(10)
+
     /// `environment` has the TLS settings and the credentials of the source, and none of the target.
     package init(
         address: HostPort, namespace: String, environment: Environment, callsPerSecond: Int, timeout: Nanoseconds,
@@ -54,7 +57,8 @@ package final class TemporalSource: NamespaceClient {
     package func call(_ path: String, _ request: [UInt8]) async throws -> [UInt8] {
         let clock = context.environment.clock
         let method = path.split(separator: "/").last ?? ""
-        let isChange = method == "TerminateWorkflowExecution" || method == "PatchSchedule"
+        let isChange = ["Terminate", "Patch", "Reset", "Start"].contains { method.hasPrefix($0) }
+        let timeout = isChange ? min(timeout, Self.changeTimeMax) : timeout
         // Temporal gives these calls far lower limits of their own, which must not slow the fence down.
         let hasOwnLimit = method.hasPrefix("List") || method.hasPrefix("Count") || method.hasPrefix("DescribeWorker")
         var deadline: Nanoseconds?

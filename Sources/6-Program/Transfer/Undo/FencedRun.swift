@@ -66,6 +66,7 @@ struct FencedRun {
                     "its child '\(child.workflowID)' has ended after the fence: reset the child, so that it reports again"
                 )
             }
+            try await source.requireAuthority()
             do {
                 if let resetID { try await reset(execution, to: resetID) } else { try await restart(at: now) }
             } catch {
@@ -116,7 +117,7 @@ struct FencedRun {
 
     // MARK: - What a reset loses
 
-    private func original() async throws -> Temporal.DescribeWorkflowExecutionResponse {
+    func original() async throws -> Temporal.DescribeWorkflowExecutionResponse {
         try await source.describe(workflowID: execution.workflowID, runID: execution.runID)?.value ?? .init()
     }
 

@@ -21,6 +21,7 @@ package final class ImportUndo {
     /// The runs that the source cannot resume. Their copies stay.
     private var keptRunIDs: Set<String> = []
     private var doneCount = 0
+    private var tookOverAt: Nanoseconds = 0
 
     /// An import of files has no source.
     package init(source: TemporalSource?, target: ImportTarget, context: TransferContext) {
@@ -53,11 +54,17 @@ package final class ImportUndo {
             try await target.begin(
                 source: record.source, query: record.query, closesNamespace: record.closesNamespace,
                 sourceRetentionMilliseconds: record.sourceRetentionMilliseconds)
+            tookOverAt = context.environment.clock.now
+            source?.requireAuthority = { [target] in try await target.update() }
             try await target.update(phase: .undoing)
             if record.closesNamespace { try await target.close() }
             if let source { try await resumeRuns(on: source) }
             // The schedules of a plain copy wait for good, and look like those of earlier imports.
             if source != nil || record.closesNamespace { try await resumeSchedules() }
+            // A reset of the earlier undo must not meet the next move.
+            if source != nil, record.phase == .undoing { await outlastEarlierCommand() }
+        } else if let source {
+            try await LateFences(source: source, target: target, context: context).resume(&report)
         }
         try await target.discard()
         try await target.heldRuns(stage: .failed) { page in
@@ -67,6 +74,14 @@ package final class ImportUndo {
         if MoveStanding(of: target).closed { report.warn(MoveStanding(of: target).advice) }
         if record.endedCount > 0 { report.warn("the copies of ended runs stay here until the retention deletes them") }
         return report
+    }
+
+    /// A command checks its epoch at most 3 s before it changes the source.
+    private func outlastEarlierCommand() async {
+        let (now, end) = (context.environment.clock.now, tookOverAt + TemporalSource.changeTimeMax + .seconds(4))
+        guard now < end else { return }
+        context.reporter.note("Waiting \((end - now) / .seconds(1)) s for the last calls of the interrupted command.")
+        await context.pause(end - now)
     }
 
     // MARK: - Runs
@@ -92,9 +107,15 @@ package final class ImportUndo {
 
     /// Each pass takes one generation: a child that ended before its parent runs again would never be reported to it.
     private func resumeRuns(on source: TemporalSource) async throws {
-        // An import that still runs may be about to terminate a saved run. It checks its epoch if it needs more than 3 s for that.
         let saved = try await target.call(ListHeldRunsRequest(namespace: target.namespace, stage: .saved))
-        if !saved.runs.isEmpty || !saved.nextPageToken.isEmpty { await context.pause(.seconds(5)) }
+        let (switching, hasSaved) = (
+            MoveStanding.Step.switching.note, !saved.runs.isEmpty || !saved.nextPageToken.isEmpty
+        )
+        // Commands of release 0.4 write no step.
+        if target.note(switching.key).map({ $0 == switching.value }) ?? hasSaved {
+            await outlastEarlierCommand()
+            try await target.update(notes: [MoveStanding.Step.undoing.note])
+        }
         var (hasWaiting, isStuck) = (true, false)
         while hasWaiting {
             let countBefore = doneCount
@@ -186,7 +207,9 @@ package final class ImportUndo {
     private func resumeSchedules() async throws {
         try await context.each(SourceSchedule.ids(on: target), showing: "Resuming schedules") { [self] id in
             guard let copy = try await SourceSchedule.read(id, on: target) else { return }
-            if let source, try await SourceSchedule.read(id, on: source) == nil { return }
+            if let source, !copy.isCopy(of: target.record), try await SourceSchedule.read(id, on: source) == nil {
+                return
+            }
             if let source, try await SourceSchedule.resume(id, by: target.record.id, on: source, context) {
                 report.schedules += 1
                 report.warn(

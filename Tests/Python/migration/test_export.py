@@ -320,6 +320,7 @@ def test_an_imported_swift_run_is_neither_reset_nor_repaired(old, new):
 
 def test_late_calls_of_a_move_do_nothing_and_the_old_cluster_stays_closed(old, new, processes):
     old["order"].start()
+    add_schedule(old, "Nightly")
     calls = []
     with Proxy(old.node.address, calls.append) as proxy:
         assert processes.run("export", "--move", "--out", "first.jsonl", *old.flags, "--address", proxy.address)[0] == 0
@@ -328,6 +329,7 @@ def test_late_calls_of_a_move_do_nothing_and_the_old_cluster_stays_closed(old, n
     assert [call.code() for call in late] == [grpc.StatusCode.FAILED_PRECONDITION] * 2 and not old.holds("order")
     old.run("export", "--move", "--out", "second.jsonl")
     assert "later move" in old.run("export", "--finish", "first.jsonl", "--yes", code=1)[1]
+    assert "check --address" in str(old.take("second.jsonl", "--check", code=1))
     assert counts(new.take("second.jsonl")) == (1, 0, 0)
     old.run("export", "--finish", "second.jsonl", "--yes")
     assert "is finished" in old.run("export", "--undo", "--yes", code=1)[1]
@@ -335,6 +337,10 @@ def test_late_calls_of_a_move_do_nothing_and_the_old_cluster_stays_closed(old, n
     new.run("export", "--move", "--out", "back.jsonl")
     old.take("back.jsonl")
     old["next"].start()
+    assert not old.pauses("Nightly")
+    new.run("export", "--finish", "back.jsonl", "--yes")
+    wait_for("the copy is deleted", lambda: processes.run("import", "--from", "second.jsonl", *new.flags)[0] == 0)
+    assert new.json("import", "--held", "list")["count"] == 1 and new.pauses("Nightly")
 
 
 @pytest.mark.parametrize("out", ["runs.jsonl", "folder"])

@@ -29,6 +29,13 @@ final class MovedSettings {
         try await settings.select(query: sides.query, on: target, context)
         sides.report.schedules = settings.schedules.count
         if isRepetition { try await settings.leaveDeletedSchedules(on: target, context) }
+        let mover = target.record.phase == .done ? "" : target.record.id
+        for schedule in settings.schedules where schedule.hasMoved && schedule.pause(by: mover) == nil {
+            guard try await SourceSchedule.read(schedule.id, on: target) == nil else { continue }
+            settings.warnings.append(
+                "an earlier move has taken schedule '\(schedule.id)': to copy it again, unpause it on the source")
+        }
+        settings.leaveSchedules(movedByOtherThan: mover)
         for warning in settings.warnings { sides.report.warn(warning) }
         var queues = settings.schedules.compactMap { $0.description.schedule?.action?.startWorkflow?.taskQueue?.name }
         if sides.query.isEmpty { queues += settings.deployments.versions.flatMap(\.taskQueueInfos).map(\.name) }

@@ -24,6 +24,8 @@ package final class FileImport {
     private var moveSuffix = ""
     /// Whether the last import has released the runs of this same move.
     private var isRepetition = false
+    /// That import has also ended. So what the cluster lacks may have run here, and been deleted or moved on.
+    private var isFinished = false
     private var children: AwaitedChildren?
 
     package init(
@@ -52,7 +54,16 @@ package final class FileImport {
             try RunSupply(selection, disk: disk, openBackup: openBackup)
         }
         let manifest = selection.workflowID.isEmpty ? supply.manifest : nil
-        let settings = try manifest.map { try NamespaceSettings(json: $0.settings) }
+        var settings = try manifest.map { try NamespaceSettings(json: $0.settings) }
+        if let manifest, manifest.isMove {
+            try await recognizeMove(manifest, allowsRename: allowsRename)
+            settings?.isMove = !isRepetition
+            if isFinished {
+                settings = nil
+            } else {
+                settings?.leaveSchedules(movedByOtherThan: ScheduleMove.export(manifest.query))
+            }
+        }
         if let settings {
             report.schedules = settings.schedules.count
             for text in settings.warnings { report.warn(text) }
@@ -66,18 +77,6 @@ package final class FileImport {
             report.warn(
                 "Only runs are imported: no schedules, limits, search attributes or other settings. For those, restore the backup as a drill, and import an export of that cluster."
             )
-        }
-        if let manifest, manifest.isMove {
-            moveSuffix = " (move \(manifest.id))"
-            children = try AwaitedChildren()
-            if !allowsRename, !manifest.namespace.isExactly(target.namespace) {
-                report.add(.setting, CutoverOptions.renameProblem(from: manifest.namespace, to: target.namespace))
-            }
-            if let last = try await target.read(), last.source.hasSuffix(moveSuffix) {
-                isRepetition = !last.closesNamespace || [.releasing, .released, .done].contains(last.phase)
-                // Other shards have released their runs, and a recovery has cost the home that decision.
-                if last.phase == .copying, last.releasedCount > 0 { isRepetition = true }
-            }
         }
         if checksOnly {
             report.outcome = .checked
@@ -95,6 +94,32 @@ package final class FileImport {
         }
         addWarnings()
         return report
+    }
+
+    private func recognizeMove(_ manifest: ExportManifest, allowsRename: Bool) async throws {
+        moveSuffix = " (move \(manifest.id))"
+        children = try AwaitedChildren()
+        if !allowsRename, !manifest.namespace.isExactly(target.namespace) {
+            report.add(.setting, CutoverOptions.renameProblem(from: manifest.namespace, to: target.namespace))
+        }
+        if let last = try await target.read(), last.source.hasSuffix(moveSuffix) {
+            isRepetition = !last.closesNamespace || [.releasing, .released, .done].contains(last.phase)
+            isFinished = !last.closesNamespace || last.phase == .done
+            // Other shards have released their runs, and a recovery has cost the home that decision.
+            if last.phase == .copying, last.releasedCount > 0 { isRepetition = true }
+        }
+        var holdsRuns = target.record.gate?.closure == .exporting
+        if !holdsRuns {
+            let request = ExportRunsRequest(namespace: target.namespace, query: manifest.query, scope: .held)
+            holdsRuns =
+                try await target.call(request, tolerating: [.notFound, .invalidArgument])?.runs.isEmpty == false
+        }
+        if holdsRuns {
+            report.add(
+                .setting,
+                "this namespace is the source of an unfinished move: check --address, or run 'raftoral export --finish' first"
+            )
+        }
     }
 
     /// - Parameter settings: those of a move. Only a move closes the namespace, and releases runs and schedules.
@@ -150,7 +175,8 @@ package final class FileImport {
         async throws
     {
         var next: ExportRunsResponse? = ExportRunsResponse()
-        while let batch = next {
+        while var batch = next {
+            for place in batch.runs.indices where isFinished { batch.runs[place].stage = .copied }
             try await context.each([true, false]) { [self] reads in
                 if reads {
                     next = try await context.environment.work.run { try supply.next() }

@@ -40,4 +40,9 @@ extension NamespaceSettings {
             "only the source has search attribute '\($0)': if it is new, add it with 'temporal operator search-attribute create'"
         }
     }
+
+    /// An earlier move has taken these, and the operator may have deleted them since.
+    mutating func leaveSchedules(movedByOtherThan mover: String) {
+        schedules.removeAll { $0.hasMoved && $0.pause(by: mover) == nil }
+    }
 }

@@ -23,6 +23,8 @@ package struct NamespaceSettings {
     package internal(set) var warnings: [String] = []
     /// Files may be old, so they only add what the target lacks.
     package var isFromFile = false
+    /// The schedules are to continue on the target, also one that has moved away from there before.
+    var isMove = false
     /// The target's retention, description and data stay as they are.
     var leavesNamespace = false
 
@@ -106,6 +108,9 @@ package struct NamespaceSettings {
                 let problem = try await schedule.check(query: "", on: target).problem
                 return problem.isEmpty ? nil : "schedule '\(schedule.id)' must be changed on the source: \(problem)"
             }
+            if isMove, schedule.hasMoved, !present.isWaiting, !present.hasMoved {
+                return "schedule '\(schedule.id)' exists here, too: delete it here"
+            }
             return present.isWaiting || schedule.state.paused || isFromFile
                 ? nil : "schedule '\(schedule.id)' exists here, too: delete it here, or pause it on the source"
         }
@@ -123,6 +128,11 @@ package struct NamespaceSettings {
         try await deployments.apply(to: target, context)
         try await applyQueues(to: target, context)
         try await context.each(schedules, showing: "Copying schedules") { schedule in
+            if isMove, try await SourceSchedule.read(schedule.id, on: target)?.hasMoved == true {
+                try await target.call(
+                    Temporal.DeleteScheduleRequest(namespace: target.namespace, scheduleID: schedule.id),
+                    tolerating: [.notFound])
+            }
             try await target.call(
                 Temporal.CreateScheduleRequest(
                     namespace: target.namespace, scheduleID: schedule.id, schedule: schedule.waitingCopy,

@@ -9,7 +9,7 @@ import RaftoralTransport
 /// Hands schedules over: each original pauses, and later its copy continues with the first time that the original has left.
 package struct ScheduleMove {
     /// Stands for the id of an import in the pauses of `export --move`. Undoing one move leaves the schedules of others.
-    fileprivate static func export(_ query: String) -> String { "export \(StableHash.workflow(query, in: ""))" }
+    static func export(_ query: String) -> String { "export \(StableHash.workflow(query, in: ""))" }
     /// A copy is read again if its workflow ends while it takes over.
     private static let attemptCount = 5
 

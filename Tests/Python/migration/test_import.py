@@ -224,7 +224,7 @@ def test_a_run_that_somebody_else_terminates_stays_terminated_with_its_policies(
     assert "workflow_execution_cancel_requested" in kinds(move.here("request_cancel"))
 
 
-def test_an_id_that_reappears_keeps_its_family_held(move):
+def test_an_id_that_reappears_keeps_its_family_held(move, both_sides):
     move.there().run(child("child"))
     move.there("other").start()
     move.until_listed(3)
@@ -240,6 +240,8 @@ def test_an_id_that_reappears_keeps_its_family_held(move):
     assert move.report("--held", "release", "--yes")["count"] == 2
     finish(move.here("child"))
     move.here().history("child_workflow_execution_completed")
+    move.there().terminate()
+    move.run("--check", "--from", both_sides[0])
 
 
 def test_a_run_that_the_source_has_deleted_stays_held(move):

@@ -177,6 +177,11 @@ final class Sides {
         guard try catalog.state(of: name) != .left else { return }
         try catalog.mention([name])
         try catalog.set(name, .left)
+        if try catalog.matches(name, RunFilter.terminated) {
+            return report.warn(
+                "run \(name.runID) of \(name.text) was started and terminated on the source after the move, and stays there"
+            )
+        }
         add(
             .reappeared, name,
             "the source has started this run after the workflow had moved. Switch the client that started it, "

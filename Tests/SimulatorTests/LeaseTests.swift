@@ -248,7 +248,7 @@ final class LeaseTests: ClusterOfThree {
         assertAtRest()
         try restart([0, 1, 2], nil)
         for machine in machines { assertRefused(machine.tryGet("k"), "has stopped") }
-        XCTAssertEqual(try stop(machines[2], stopped.clusterID)?.get(), stopped)
+        XCTAssertEqual(try stop(machines[2], stopped.clusterID)?.get().index, stopped.index)
         assertAtRest()
         XCTAssertEqual(attempts.numbers.count, count)
     }

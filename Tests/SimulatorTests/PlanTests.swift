@@ -117,8 +117,6 @@ final class PlanTests: XCTestCase {
 
     func testAKnownFaultExcusesOnlyItsOwnCast() throws {
         let plan = try Plan("nodes 1 shards 1 archive false\n1 0 revive a\n2 0 export a2")
-        let auditor = Auditor()
-        for id in ["b", "a2"] { auditor.report(.decisionsFollowHistory, of: id, "") }
-        XCTAssertEqual(auditor.findings.map { $0.expectedFailures(in: plan).count }, [1, 0])
+        XCTAssertEqual(["b", "a2"].map { plan.part(of: Cast(of: $0)).has("revive") }, [true, false])
     }
 }

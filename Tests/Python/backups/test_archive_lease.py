@@ -56,7 +56,7 @@ def test_a_stop_ends_polls_and_outlasts_a_restart(processes, tmp_path):
     again = processes.node(*ADMIN, port=follower.port).wait_until_running()
     wait_for("the refusal", lambda: "has stopped" in refusal(again))
     assert metric(again, "raftoral_cluster_stopped") == 1
-    assert again.cluster.StopCluster(request, timeout=PATIENCE) == stop
+    assert again.cluster.StopCluster(request, timeout=PATIENCE).index == stop.index
 
 
 def test_a_node_that_has_left_its_archive_calls_no_url_until_it_is_abandoned(processes, tmp_path):

@@ -139,7 +139,7 @@ class SilentLists(http.server.BaseHTTPRequestHandler):
         if "?" in self.path:
             self.rfile.read()
         else:
-            self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: 0\r\n\r\n")
+            self.wfile.write(b"HTTP/1.0 200 OK\r\nETag: 1\r\nContent-Length: 0\r\n\r\n")
 
     def do_PUT(self):
         self.do_GET()

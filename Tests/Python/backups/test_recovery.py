@@ -63,9 +63,9 @@ def test_one_of_three_goes_on(processes, survivor):
     for key, revision in revisions.items():
         found = again.variables.Get(pb.GetRequest(key=key), timeout=60)
         assert (found.value, found.revision) == (key.encode(), revision)
-    # The same request is recognised, and a new one counts on.
+    # The same request is recognised, and a new one gets no revision that the lost nodes may have given out.
     assert put(again, "key-0") == revisions["key-0"]
-    assert put(again, "after") == max(revisions.values()) + 1
+    assert put(again, "after") > max(revisions.values()) + 10**15
 
     # Former members come back after all: they stay out, and the new cluster does not hear of them.
     for node in lost:

@@ -236,7 +236,7 @@ def test_a_secured_standby_outlasts_a_full_disk_and_exits_when_promoted(processe
     (tmp_path / "access").write_text(f"token ada sha256:{hashlib.sha256(token.encode()).hexdigest()} admin\n")
     (tmp_path / "secret").write_text("secret-of-the-cluster-0123456789-0123456789")
     security = (*server_flags(certs), "--access-file", "access", "--cluster-token-file", "secret")
-    with contextlib.closing(SmallDisk(tmp_path / "disk", 32)) as disk:
+    with contextlib.closing(SmallDisk(tmp_path / "disk", 256)) as disk:
         standby = Standby(processes, *ARCHIVE, *security, "--exit-when-promoted", data_dir="disk/data", prefix=disk.prefix)
         wait_for("the standby waits", lambda: "no archive yet" in standby.page("/readyz"))
         disk.fill_but_for(32 << 10)

@@ -65,7 +65,7 @@ def test_cluster_upgrade_still_makes_a_backup_and_waits(processes, node):
     file.close()
 
 
-def test_what_the_first_release_has_stored_opens_whole(processes, stored, node):
+def test_what_the_first_release_has_stored_opens_whole(processes, stored, node, request):
     # Only a converted run takes signals.
     node.workflows.SignalWorkflow(pb.SignalWorkflowRequest(workflow_id="sleeper-1", name="hello"), timeout=60)
     check_variables(node)
@@ -84,8 +84,9 @@ def test_what_the_first_release_has_stored_opens_whole(processes, stored, node):
         check_workflows(member, stored)
     check_sleeper(other, processes, "second.sqlite")
 
-    # New writes continue the old numbers.
-    assert other.variables.Put(pb.PutRequest(key="new", value=b"1", request_id="new"), timeout=60).revision == 5
+    # New writes continue the old numbers. A restore skips those that it may have lost.
+    revision = other.variables.Put(pb.PutRequest(key="new", value=b"1", request_id="new"), timeout=60).revision
+    assert revision > 10**15 if request.node.callspec.id == "backup" else revision == 5
     refused = failure(lambda: other.workflows.StartWorkflow(pb.StartWorkflowRequest(
         workflow_id="sleeper-1", workflow_type="ping_pong", input=json_payload("{}"), request_id="another"), timeout=60))
     assert refused.code() == grpc.StatusCode.ALREADY_EXISTS

@@ -60,7 +60,7 @@ class Importer:
 
     def call(self, method, **fields):
         request = getattr(pb, f"{method}Request")(namespace=self.namespace, **fields)
-        if hasattr(request, "epoch"):
+        if hasattr(request, "epoch") and method != "BeginImport":
             request.epoch = self.epoch
         return getattr(rpc.ImportServiceStub(self.node.channel), method)(request, timeout=PATIENCE)
 

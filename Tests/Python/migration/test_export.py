@@ -270,10 +270,10 @@ def test_damaged_files_are_refused_with_their_cause(old, new, tmp_path):
         (tmp_path / "runs.jsonl").write_bytes(content)
         assert cause in "".join(new.run("import", "--from", "runs.jsonl", code=1))
     assert new.lines() == []
-    (tmp_path / "runs.jsonl").write_bytes(a.replace(b'"eventTime"', b'"time"') + b)
+    (tmp_path / "runs.jsonl").write_bytes(a.replace(b'"eventTime":"', b'"eventTime":"x') + b)
     report = new.take(".", code=1)
     assert report["ended"] == 1 and report["problems"][0]["workflow_id"] == "a"
-    assert 'runs.jsonl, line 1: history.events: unknown field "time"' in report["problems"][0]["message"]
+    assert "runs.jsonl, line 1: history.events.eventTime" in report["problems"][0]["message"]
     (tmp_path / "/".join("123456789")).mkdir(parents=True)
     assert "too deep" in new.run("import", "--from", ".", "--check", code=1)[1]
 
@@ -366,7 +366,7 @@ def test_a_history_of_temporal_1_20_is_read(old, tmp_path):
 
 def test_a_released_parent_hears_of_a_child_that_arrives_ended(old, new):
     old["parent"].run(command("start_child_workflow_execution", **old["child"].start_request()))
-    old["parent"].history(having="child_workflow_execution_started")
+    old["parent"].complete(old["parent"].task())
     for name in "parent", "child":
         old.run("export", "--out", f"{name}.jsonl", "--query", f"WorkflowId = '{name}'")
         new.take(f"{name}.jsonl")

@@ -66,7 +66,7 @@ def test_a_source_like_temporal_cloud_gets_only_its_own_credentials(move, tmp_pa
         for incomplete in ([], trust + server, trust + client, server + client):
             assert "--from-tls" in move.run("--check", *incomplete, code=4).err.text
         assert not at_source
-        flags = [*trust, *server, *client, "--from-namespace", name]
+        flags = [*trust, *server, *client, "--from-namespace", name, "--allow-rename"]
         move.run("--check", *flags, code=5)
         monkeypatch.setenv("RAFTORAL_FROM_API_KEY", "wrong-secret")
         refused = move.run("--check", *flags, code=5)

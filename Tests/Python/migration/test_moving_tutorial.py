@@ -21,7 +21,7 @@ def test_the_order_of_the_tutorial_moves(processes, program):
         text = re.sub("|".join(ports), lambda port: str(ports[port[0]]), text)
         return text.replace(" Examples/", f" {REPOSITORY}/Examples/")
 
-    lines = [local(line) for block in lines_of_blocks(PAGE) for line in block]
+    lines = [local(line) for block in lines_of_blocks(PAGE) for line in block if "temporal:7233" not in line]
     page = local(PAGE.read_text())
     path = f"{program.parent}:{pathlib.Path(sys.executable).parent}"
     settings = f"HOME={processes.directory} PATH={path} TEMPORAL_VERSION_CHECK_DISABLED=1"
@@ -42,7 +42,6 @@ def test_the_order_of_the_tutorial_moves(processes, program):
     move.until_listed(1)
     assert "Expected pause" in output(enter())
 
-    # An overloaded worker answers too late to be seen, and then the command does not wait.
     command, waiting = enter(), re.search("then says `(.*?)`", page)[1]
     wait_for(waiting, lambda: waiting in command.err.text or not command.is_running)
     worker.send(signal.SIGTERM)

@@ -22,7 +22,7 @@ def test_an_import_and_an_export_continue_in_the_next_group(processes):
 
     groups.command("export", *scope, "--move", "--out", "moved")
     groups.split(second, importer.namespace)
-    groups.command("import", "--from", "moved", "--namespace", "copy", "--yes")
+    groups.command("import", "--from", "moved", "--namespace", "copy", "--yes", "--allow-rename")
     groups.command("export", *scope, "--finish", "moved", "--yes")
     assert (count(importer.player()), count(Player(groups.entry.channel, "", "copy"))) == (0, 2)
 

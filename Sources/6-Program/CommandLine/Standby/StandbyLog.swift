@@ -20,7 +20,7 @@ final class StandbyLog {
         case .follows(let id): logger(.info, "the standby follows the archive", ["cluster": "\(id)"])
         case .replay(let event): record(replay: event)
         case .caughtUp(let index):
-            isCaughtUp = true
+            (isCaughtUp, failureAt) = (true, nil)
             logger(.info, "the standby has caught up", ["index": "\(index)"])
         case .failed(let error):
             isCaughtUp = false

@@ -43,6 +43,8 @@ package final class ArchiveChain {
     package var didAccept: (ObjectHeader) -> Void = { _ in }
     /// A request for a pause has appeared between two looks at the floor. One that a failed promotion has left does not count again.
     var isAskedToPause = false
+    /// The successor whose standby has left its mark beside the floors.
+    private(set) var takenBy: String?
     private var pauses: Set<String>?
     private(set) var knownFloor: LogIndex = 1
 
@@ -105,6 +107,8 @@ package final class ArchiveChain {
         let found = listed.filter { $0.hasPrefix(names.floorFolder + "pause-") }
         if let pauses, !pauses.isSuperset(of: found) { isAskedToPause = true }
         pauses = Set(found)
+        let marks = listed.filter { $0.hasPrefix(names.takenPrefix) }.map { $0.dropFirst(names.takenPrefix.count) }
+        takenBy = takenBy ?? marks.map { String($0.prefix { $0 != "." }) }.first(where: ObjectNames.isClusterID)
         for name in listed {
             knownFloor = max(knownFloor, ObjectNames.index(in: name, under: names.floorFolder) ?? 1)
         }

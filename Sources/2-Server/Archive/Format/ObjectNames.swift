@@ -10,6 +10,7 @@ import RaftoralBase
 /// - `image/INDEX-TIME-ID/healing`: empty. The cluster has reported damage before this image, or an operator has accepted it.
 /// - `image/INDEX-TIME-ID/manifest`: written last: the image is complete.
 /// - `floor/FIRST`: empty. The highest one is the *floor*; without any, the floor is 1.
+/// - `floor/taken-CLUSTER-NODE`: empty. A standby has met its seal. It stops a leader that lost objects let write past that seal.
 /// - `floor/pause-ID`: empty. A promotion asks the leader, which lists this folder after each upload, to leave the next name to it.
 ///
 /// The folder `probe/` has the objects by which nodes test the store.
@@ -29,6 +30,7 @@ package struct ObjectNames: Sendable {
     package func log(_ first: LogIndex) -> String { logFolder + Self.digits(first.rawValue) }
     package func floor(_ first: LogIndex) -> String { floorFolder + Self.digits(first.rawValue) }
     package func pause(_ id: UInt64) -> String { "\(floorFolder)pause-\(id)" }
+    package var takenPrefix: String { "\(floorFolder)taken-" }
     package func part(_ number: UInt64, of image: ImageName) -> String { "\(imageFolder)\(image)/\(number)" }
     package func healing(of image: ImageName) -> String { "\(imageFolder)\(image)/healing" }
     package func claim(of image: ImageName) -> String { "\(imageFolder)\(image)/claim" }

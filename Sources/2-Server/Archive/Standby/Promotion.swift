@@ -161,6 +161,16 @@ package struct Promotion {
     }
 
     private func check(_ proof: Proof, of group: GroupID, endingIn last: ObjectHeader?) throws(ArchiveError) {
+        if let index = last?.last, index > 0,
+            let ahead = standbys.first(where: { $0.record.group == group && $0.index > index })
+        {
+            throw .refused(
+                """
+                The archive has lost its end: it has entry \(index), and the standby at \(ahead.record.address) entry \(ahead.index).
+                  • To keep what the standby has: --without-archive, once the standby is unready for that reason.
+                  • To seal the archive: promote a standby with an empty --data-dir.
+                """)
+        }
         if proof == .archivedBound, last?.boundMilliseconds == nil {
             let reason =
                 last?.last ?? 0 == 0

@@ -171,9 +171,9 @@ package final class Standby {
             }
         }
         if let chains { return try await follow(chains, chain, replayer) }
-        // An archive that has vanished looks like one that does not grow.
+        // An archive that has lost its end looks like one that does not grow.
         if now >= advancedAt + .milliseconds(Self.standbyFlushMilliseconds) {
-            guard try await chain.hasBegun() else { throw chain.lack(of: 1) }
+            try requireOwnEntries(upTo: try await chain.end(reaching: report.index), in: chain)
             advancedAt = now
         }
         try await didCatchUp(replayer)
@@ -197,6 +197,9 @@ package final class Standby {
             if let cut = try await chain.storedCut() { return try await pass(cut, chain, replayer) }
         }
         guard chains.parts.contains(where: { $0.group == chain.group }) else { throw chain.lack(of: 1) }
+        if let end = chains.parts.first(where: { $0.group == chain.group })?.end {
+            try requireOwnEntries(upTo: end, in: chain)
+        }
         guard let time = chains.commonMilliseconds(),
             chains.parts(at: time).contains(where: { $0.group == chain.group })
         else { return nil }
@@ -207,6 +210,11 @@ package final class Standby {
         }
         try await didCatchUp(replayer)
         return nil
+    }
+
+    private func requireOwnEntries(upTo end: ObjectHeader?, in chain: ArchiveChain) throws(ArchiveError) {
+        guard let end else { throw chain.lack(of: 1) }
+        if end.last < report.index { throw chain.lack(of: end.last + 1) }
     }
 
     private func advance(_ replayer: Replayer, to target: ReplayTarget) async throws(ArchiveError) -> ReplayStop {
@@ -329,9 +337,12 @@ package final class Standby {
         if bugs.contains(.sealsWithoutMembers) {
             seal.members = try Promotion.successor(after: replayer.header ?? seal, of: [report], &random)
         }
-        guard directory.record.member(of: seal.members) != nil else {
+        guard let member = directory.record.member(of: seal.members) else {
             return .notNamed(address: directory.record.address, successor: seal.members)
         }
+        // A leader lists the floors after each upload. So no upload after this mark gives a lease, wherever the seal is.
+        let mark = "\(chain.names.takenPrefix)\(seal.members.clusterID)-\(member.nodeID)"
+        _ = try await inStore { () throws(ObjectStoreError) in try await store.create(mark, []) }
         let end = fenceEnd ?? now + .milliseconds(bugs.contains(.ignoresArchivedBound) ? 0 : seal.fenceMilliseconds)
         if fenceEnd == nil { onEvent(.sealed(seal)) }
         (fenceEnd, report.phase) = (end, .sealed)

@@ -85,7 +85,9 @@ package final class Archiver: GroupService {
                 try await chain.ownEnd(reaching: group.appliedIndex)
             }
             guard node.phase != .stopped else { return }
-            if let end, end.kind == .seal { fence.didMeetSeal(successor: end.members.clusterID) }
+            if let successor = end?.kind == .seal ? end?.members.clusterID : chain.takenBy {
+                fence.didMeetSeal(successor: successor)
+            }
             fence.didHearStore(in: look, isDone: true)
         }
     }

@@ -67,7 +67,7 @@ final class LogWriter {
         return !knowsEnd || successor != nil || end?.last != group.appliedIndex
     }
     /// The cluster that has sealed the chain.
-    var successor: String? { end?.kind == .seal ? end?.members.clusterID : nil }
+    var successor: String? { end?.kind == .seal ? end?.members.clusterID : chain.takenBy }
 
     /// What the chain needs besides the store.
     var awaited: String? {
@@ -145,7 +145,7 @@ final class LogWriter {
             throw .refused(
                 "\(error.cause). That is the last object, which may be a seal. If no standby was promoted, delete it")
         }
-        let hasVanished = found?.kind != .seal && found?.last ?? 0 < source.memory.reachedIndex
+        let hasVanished = found?.kind != .seal && chain.takenBy == nil && found?.last ?? 0 < source.memory.reachedIndex
         if hasVanished, fence.isBounded { throw vanishing }
         if found == nil, end != nil {
             images.abandon()

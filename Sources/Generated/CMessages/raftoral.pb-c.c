@@ -15826,7 +15826,7 @@ const ProtobufCMessageDescriptor raftoral__stop_cluster_request__descriptor =
   (ProtobufCMessageInit) raftoral__stop_cluster_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__stop_cluster_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__stop_cluster_response__field_descriptors[6] =
 {
   {
     "index",
@@ -15888,18 +15888,31 @@ static const ProtobufCFieldDescriptor raftoral__stop_cluster_response__field_des
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_stopped",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StopClusterResponse, is_stopped),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__stop_cluster_response__field_indices_by_name[] = {
   1,   /* field[1] = cluster_id */
   4,   /* field[4] = confirmed_node_ids */
   0,   /* field[0] = index */
+  5,   /* field[5] = is_stopped */
   2,   /* field[2] = knows_leases */
   3,   /* field[3] = unconfirmed_node_ids */
 };
 static const ProtobufCIntRange raftoral__stop_cluster_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__stop_cluster_response__descriptor =
 {
@@ -15909,7 +15922,7 @@ const ProtobufCMessageDescriptor raftoral__stop_cluster_response__descriptor =
   "Raftoral__StopClusterResponse",
   "raftoral",
   sizeof(Raftoral__StopClusterResponse),
-  5,
+  6,
   raftoral__stop_cluster_response__field_descriptors,
   raftoral__stop_cluster_response__field_indices_by_name,
   1,  raftoral__stop_cluster_response__number_ranges,

@@ -5318,13 +5318,16 @@ public struct StopClusterResponse: WireMessage {
     public var unconfirmedNodeIDs: [NodeID]
     /// The other members that may have a lease.
     public var confirmedNodeIDs: [NodeID]
+    /// By a planned switch.
+    public var isStopped: Bool
 
-    public init(index: LogIndex = 0, clusterID: String = "", knowsLeases: Bool = false, unconfirmedNodeIDs: [NodeID] = [], confirmedNodeIDs: [NodeID] = []) {
+    public init(index: LogIndex = 0, clusterID: String = "", knowsLeases: Bool = false, unconfirmedNodeIDs: [NodeID] = [], confirmedNodeIDs: [NodeID] = [], isStopped: Bool = false) {
         self.index = index
         self.clusterID = clusterID
         self.knowsLeases = knowsLeases
         self.unconfirmedNodeIDs = unconfirmedNodeIDs
         self.confirmedNodeIDs = confirmedNodeIDs
+        self.isStopped = isStopped
     }
 }
 
@@ -5347,11 +5350,13 @@ extension StopClusterResponse: ProtobufMessage {
             clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.StopClusterResponse.cluster_id"),
             knowsLeases: raw.pointee.knows_leases != 0,
             unconfirmedNodeIDs: try FieldReader.list(raw.pointee.n_unconfirmed_node_ids, raw.pointee.unconfirmed_node_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.StopClusterResponse.unconfirmed_node_ids") },
-            confirmedNodeIDs: try FieldReader.list(raw.pointee.n_confirmed_node_ids, raw.pointee.confirmed_node_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.StopClusterResponse.confirmed_node_ids") })
+            confirmedNodeIDs: try FieldReader.list(raw.pointee.n_confirmed_node_ids, raw.pointee.confirmed_node_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.StopClusterResponse.confirmed_node_ids") },
+            isStopped: raw.pointee.is_stopped != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isStopped { writer.varint(6, self.isStopped ? 1 : 0) }
         if !self.confirmedNodeIDs.isEmpty { let mark = writer.count; for element in self.confirmedNodeIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(5, since: mark) }
         if !self.unconfirmedNodeIDs.isEmpty { let mark = writer.count; for element in self.unconfirmedNodeIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(4, since: mark) }
         if self.knowsLeases { writer.varint(3, self.knowsLeases ? 1 : 0) }

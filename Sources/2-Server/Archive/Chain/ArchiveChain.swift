@@ -108,7 +108,9 @@ package final class ArchiveChain {
         if let pauses, !pauses.isSuperset(of: found) { isAskedToPause = true }
         pauses = Set(found)
         let marks = listed.filter { $0.hasPrefix(names.takenPrefix) }.map { $0.dropFirst(names.takenPrefix.count) }
-        takenBy = takenBy ?? marks.map { String($0.prefix { $0 != "." }) }.first(where: ObjectNames.isClusterID)
+        takenBy =
+            takenBy
+            ?? marks.map { String($0[..<($0.lastIndex(of: "-") ?? $0.endIndex)]) }.first(where: ObjectNames.isClusterID)
         for name in listed {
             knownFloor = max(knownFloor, ObjectNames.index(in: name, under: names.floorFolder) ?? 1)
         }
@@ -198,7 +200,7 @@ package final class ArchiveChain {
     /// The header of the chain's last object, confirmed by the floor; nil for a chain that has not begun.
     /// - Parameter hint: a name shortly before the end saves requests.
     package func end(near hint: LogIndex = 0) async throws(ArchiveError) -> ObjectHeader? {
-        var floor = try await floor()
+        var floor = hint > knownFloor ? knownFloor : try await floor()
         while true {
             var name = hint > floor ? try await lastName(from: hint) : nil
             if name == nil { name = try await lastName(from: floor) }

@@ -106,6 +106,18 @@ package final class GroupChains {
         parts = found
     }
 
+    /// Takes an end that the caller has read or written, without the gaps before it. That suffices for the newest cut.
+    package func setEnd(_ end: ObjectHeader, of group: GroupID) {
+        if let place = parts.firstIndex(where: { $0.group == group }) { parts[place].end = end }
+    }
+
+    /// The ends name no group that has come or gone since the last `refresh`.
+    package var knowsAllGroups: Bool {
+        guard let members = parts.first?.end?.members else { return false }
+        return Set(parts.map(\.group)).isSuperset(of: parts.flatMap { $0.end?.branches ?? [] }.map(\.group))
+            && liveParts.allSatisfy { members.record(of: $0.group)?.phase != .removed }
+    }
+
     /// What the checks of single chains cannot find: a chain that is lacking as a whole, and a cut that cannot be read.
     package func problems() async throws(ArchiveError) -> [String] {
         try await refresh()

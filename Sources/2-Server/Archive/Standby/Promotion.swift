@@ -46,29 +46,36 @@ package struct Promotion {
     }
 
     /// Returns the `outcome`. That may be an earlier one, which names other standbys. It can be repeated after an error.
-    package func seal(_ proof: Proof) async throws(ArchiveError) -> ObjectHeader {
-        let (newest, chains) = (try await chain.authenticEnd(), GroupChains(chain))
+    /// - Parameter stopped: the chains with authentic ends after their stop entries. Clients wait, so they are not searched again.
+    package func seal(_ proof: Proof, stopped: GroupChains? = nil) async throws(ArchiveError) -> ObjectHeader {
+        let chains = stopped ?? GroupChains(chain)
+        let newest = if let end = chains.parts.first?.end { end } else { try await chain.authenticEnd() }
+        var isCurrent = stopped != nil
         if case .stopEntries = proof, newest.kind != .seal, !newest.branches.isEmpty {
             // A chain cannot begin after the seal of its parent, so its stop entry would never be archived.
-            try await chains.refresh()
+            if !isCurrent { try await chains.refresh() }
             for part in chains.liveParts { try check(proof, of: part.group, endingIn: part.end) }
         }
         let first = try await seal(chain, after: newest) { last throws(ArchiveError) in
             try draft(after: last, proof)
         }
         if let outcome = try await Self.outcome(of: chain, endingIn: first) { return outcome }
+        if isCurrent { chains.setEnd(first, of: .firstWorkflows) }
         // A chain may announce further groups until it is sealed.
         repeat {
             for part in chains.liveParts where part.end?.kind != .seal {
-                let end = part.end == nil ? ObjectHeader(.entries) : try await part.chain.authenticEnd()
-                _ = try await seal(part.chain, after: end) { last throws(ArchiveError) in
+                var end = part.end ?? ObjectHeader(.entries)
+                if part.end != nil, !isCurrent { end = try await part.chain.authenticEnd(near: end.first) }
+                let sealed = try await seal(part.chain, after: end) { last throws(ArchiveError) in
                     try check(proof, of: part.group, endingIn: last)
                     var next = last.next(.seal)
                     next.members.clusterID = first.members.clusterID
                     return next
                 }
+                if isCurrent { chains.setEnd(sealed, of: part.group) }
             }
-            try await chains.refresh()
+            isCurrent = isCurrent && chains.knowsAllGroups
+            if !isCurrent { try await chains.refresh() }
         } while chains.liveParts.contains { $0.end?.kind != .seal }
         var cut = try await draftCut(of: chains, proof)
         cut.header.members.clusterID = first.members.clusterID

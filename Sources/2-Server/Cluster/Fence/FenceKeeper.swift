@@ -104,7 +104,8 @@ final class FenceKeeper {
             index: index, clusterID: node.clusterID,
             knowsLeases: source != nil && group.protocolLevel >= Version.guaranteesLevel,
             unconfirmedNodeIDs: open,
-            confirmedNodeIDs: holders.filter { group.raft.members.contains($0) && !open.contains($0) })
+            confirmedNodeIDs: holders.filter { group.raft.members.contains($0) && !open.contains($0) },
+            isStopped: fence.state.stop?.successor == "")
     }
 
     private func stop(_ call: any ServiceCall, _ request: StopClusterRequest) {

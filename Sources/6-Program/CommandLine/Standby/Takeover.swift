@@ -23,6 +23,8 @@ final class Takeover {
     private let wait: PromotionWait
     private let candidates: [Candidate]
     private let old: NodeClient?
+    /// 0 if an earlier command has stopped the cluster.
+    private var stoppedAt: Nanoseconds?
 
     init(_ command: StandbyCommand.Promote, on loop: EventLoop) throws {
         let environment = try command.security.applied(
@@ -56,7 +58,8 @@ final class Takeover {
         }
         let chain = try await followedChain()
         let end = try await chain.authenticEnd()
-        try await showReach(of: chain, endingIn: end)
+        if let old, !command.check, (try? await stop(old, chain, onlyChecks: true))?.isStopped == true { stoppedAt = 0 }
+        if stoppedAt == nil { try await showReach(of: chain, endingIn: end) }
         if let outcome = try await Promotion.outcome(of: chain, endingIn: end) {
             // These may be the nodes of an earlier promotion, named by mistake for the way back.
             if let status = try? await old?.status() { try require(status, of: chain) }
@@ -65,7 +68,9 @@ final class Takeover {
         if end.kind == .seal {
             standing = "An earlier command has begun to seal the archive, so the old cluster stops."
         }
-        let milliseconds = try await prepare(chain)
+        // Clients wait for a stopped cluster, so only the standbys are checked again.
+        if stoppedAt != nil { try await awaitProofs() }
+        let milliseconds = stoppedAt == nil ? try await prepare(chain) : 0
         if command.check { return Console.show("✓ The promotion could begin. \(fence(of: milliseconds))") }
         try await finish(chain, try await seal(chain, by: try promotion(of: chain)))
     }
@@ -171,9 +176,13 @@ final class Takeover {
             }
             // A cluster whose uploads fail would be stopped, and could have no successor.
             for part in try await parts(of: chain) {
-                try await awaitArchive(part.chain, reaching: try await stop(old, part.chain, onlyChecks: true).index)
+                try await awaitArchive(part, reaching: try await stop(old, part.chain, onlyChecks: true).index)
             }
             try await awaitStandbys(reaching: try await promotion(of: chain).check(nil).indexes)
+            // Credentials that may only read must show before the cluster stops.
+            do { if !command.check { try await StoreProbe.run(store, id: .random(in: .min ... .max)) } } catch {
+                throw ArchiveError.store(error)
+            }
         }
         if case .idle = candidates[0].state {
             Console.show("No standby runs on the directory, so its state is not checked. A promotion first catches up.")
@@ -265,16 +274,22 @@ final class Takeover {
         }
     }
 
-    private func awaitArchive(_ chain: ArchiveChain, reaching index: LogIndex) async throws {
-        var name: LogIndex = 0
+    /// Returns the link with the entry. Reading on from a known link takes one request, and a search for the end at least five.
+    @discardableResult
+    private func awaitArchive(_ part: GroupChains.Part, reaching index: LogIndex) async throws -> ObjectHeader {
+        var (end, missCount) = (part.end ?? ObjectHeader(.entries), 0)
         try await wait {
-            let end = try await chain.authenticEnd(near: name)
+            if end.last >= index || missCount % 20 == 19 { end = try await part.chain.authenticEnd(near: end.first) }
+            while end.last < index, end.kind != .seal, let next = try await part.chain.read(end.last + 1) {
+                end = next.header
+            }
             guard end.last < index else { return nil }
             guard end.kind != .seal else { throw Self.overtaken }
-            name = end.first
-            return
-                "the archive has entry \(end.last) of the old cluster's \(index); 'raftoral status' shows its problems"
+            missCount += 1
+            return "the archive has entry \(end.last) of the old cluster's \(index)"
+                + (missCount < 40 ? "" : "; 'raftoral status' shows its problems")
         }
+        return end
     }
 
     private static let overtaken = ClientFailure(
@@ -283,35 +298,32 @@ final class Takeover {
     // MARK: - The seal
 
     private func seal(_ chain: ArchiveChain, by promotion: Promotion) async throws -> ObjectHeader {
-        var (proof, promotion) = (proofWithoutStop, promotion)
-        if let old {
-            // Credentials that may only read must show before the cluster stops.
-            do { try await StoreProbe.run(store, id: .random(in: .min ... .max)) } catch {
-                throw ArchiveError.store(error)
-            }
-            let indexes = try await stopGroups(old, chain)
-            proof = .stopEntries(indexes)
-            promotion.areLeasesOver = await awaitConfirmations(old, indexes.keys.ordered().map(chain.chain(ofGroup:)))
+        var (proof, promotion, stopped) = (proofWithoutStop, promotion, nil as GroupChains?)
+        if let old, case let chains = GroupChains(chain) {
+            let indexes = try await stopGroups(old, chains)
+            (proof, stopped) = (.stopEntries(indexes), chains)
+            promotion.areLeasesOver = await awaitConfirmations(old, chains.liveParts.map(\.chain))
         }
         standing = "The archive may be sealed. Repeat the command to continue."
-        return try await promotion.seal(proof)
+        return try await promotion.seal(proof, stopped: stopped)
     }
 
     /// Returns when the archive has the stop entry of each group. The entries before one may announce a further group.
-    private func stopGroups(_ old: NodeClient, _ chain: ArchiveChain) async throws -> [GroupID: LogIndex] {
+    private func stopGroups(_ old: NodeClient, _ chains: GroupChains) async throws -> [GroupID: LogIndex] {
         var indexes: [GroupID: LogIndex] = [:]
-        while true {
-            let all = try await parts(of: chain)
-            let running = all.filter { indexes[$0.group] == nil }
-            if running.isEmpty { return indexes }
-            for part in running {
+        repeat {
+            try await chains.refresh()
+            for part in chains.liveParts where indexes[part.group] == nil {
                 let index = try await stop(old, part.chain).index
-                indexes[part.group] = index
-                let subject = all.count == 1 ? "Cluster \(chain.clusterID)" : "Group \(part.group)"
+                (indexes[part.group], stoppedAt) = (index, stoppedAt ?? environment.clock.now)
+                let subject = chains.liveParts.count == 1 ? "Cluster \(part.chain.clusterID)" : "Group \(part.group)"
                 Console.show("\(subject) has stopped at entry \(index).")
             }
-            for part in running { try await awaitArchive(part.chain, reaching: indexes[part.group] ?? 0) }
-        }
+            for part in chains.liveParts {
+                chains.setEnd(try await awaitArchive(part, reaching: indexes[part.group] ?? 0), of: part.group)
+            }
+        } while !chains.knowsAllGroups
+        return indexes
     }
 
     private func stop(_ old: NodeClient, _ chain: ArchiveChain, onlyChecks: Bool = false) async throws(ClientFailure)
@@ -358,6 +370,9 @@ final class Takeover {
             return try await !next.hasBegun() ? "no standby has passed the fence" : nil
         }
         Console.show("✓ Cluster \(successor.clusterID) at \(addresses) has taken over.")
+        if let stoppedAt, environment.clock.now - stoppedAt > .seconds(5) {
+            Console.error("! Workers may have given up reporting results in the pause: run 'raftoral activity lost'.")
+        }
         let serves = candidates.allSatisfy { $0.report?.willServe ?? true }
         Console.show(
             serves

@@ -2883,10 +2883,14 @@ struct  Raftoral__StopClusterResponse
    */
   size_t n_confirmed_node_ids;
   uint64_t *confirmed_node_ids;
+  /*
+   * by a planned switch
+   */
+  protobuf_c_boolean is_stopped;
 };
 #define RAFTORAL__STOP_CLUSTER_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__stop_cluster_response__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL }
+    , 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0 }
 
 
 /*

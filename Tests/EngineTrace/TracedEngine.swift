@@ -70,7 +70,7 @@ package final class TracedEngine {
         return outcome(result, effects)
     }
 
-    func rewind(to index: LogIndex) { machine.rewind(to: index, isLossless: false) }
+    func rewind(to index: LogIndex) { machine.rewinds.record(at: index) }
 
     /// Applies the entry without looking at what comes of it.
     func replay(_ entry: Entry) {

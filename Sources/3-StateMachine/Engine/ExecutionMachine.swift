@@ -54,6 +54,7 @@ public final class ExecutionMachine {
     package var rewoundIndex: LogIndex = 0
     /// The last rewind whose attempts are marked, or that has lost nothing.
     var doubtedIndex: LogIndex = 0
+    var stoppedMilliseconds: Int64 = 0
     public internal(set) var rules = Rules(level: 0)
     public internal(set) var resetPieces = ResetPieces()
     /// Runs of functions inside nodes that need their owners.

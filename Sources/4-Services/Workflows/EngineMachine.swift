@@ -134,7 +134,8 @@ package final class EngineMachine: StateMachine {
         return turn == .closed
     }
 
-    private func recordLead(of entry: AppliedEntry) {
+    private func recordTime(of entry: AppliedEntry) {
+        engine.rewinds.resume(at: entry.timeMilliseconds)
         if entry.leadMilliseconds > 0 { engine.answers.aheadMilliseconds = entry.logMilliseconds }
     }
 
@@ -144,7 +145,7 @@ package final class EngineMachine: StateMachine {
         let isStopped = fence.stop != nil && !injectedBugs.contains(.stopsOnlyOneNode)
         guard content != nil || isStopped else { return false }
         if isStopped { waiting = [] }
-        recordLead(of: entry)
+        recordTime(of: entry)
         // The later incarnation may serve without a lease, and has had no reason to record that.
         if case .renewal? = content, engine.proposals.isSuperseded(entry.origin) { content = nil }
         if fence.apply(content, entry) { hasUrgentChange = true }
@@ -159,7 +160,7 @@ package final class EngineMachine: StateMachine {
     }
 
     private func apply(_ content: ProposedCommand.Content, _ entry: AppliedEntry, _ proposed: ProposedCommand?) {
-        recordLead(of: entry)
+        recordTime(of: entry)
         fatalEntries.willApply(content, entry, to: engine)
         defer { fatalEntries.didApply() }
         guard fatalEntries.skips(entry) else { return perform(content, entry, proposed) }
@@ -318,7 +319,7 @@ package final class EngineMachine: StateMachine {
     }
 
     package func didRewind(to index: LogIndex) {
-        engine.rewind(to: index, isLossless: fence.stop?.successor == "")
+        engine.rewinds.record(at: index, stoppedAt: fence.stop?.successor == "" ? fence.newestMilliseconds : nil)
         // Only a batch that replaces the machine drops the table.
         if !fence.isEmpty { (fence, mustReplaceStored) = (FenceState(), true) }
     }

@@ -6969,7 +6969,7 @@ const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor =
   (ProtobufCMessageInit) raftoral__engine__announce_query__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[12] =
 {
   {
     "level",
@@ -7103,6 +7103,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "stopped_milliseconds",
+    404,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MachineState, stopped_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__machine_state__field_indices_by_name[] = {
   9,   /* field[9] = closed_group_ids */
@@ -7115,6 +7127,7 @@ static const unsigned raftoral__engine__machine_state__field_indices_by_name[] =
   5,   /* field[5] = origins */
   3,   /* field[3] = rewound_index */
   4,   /* field[4] = split */
+  11,   /* field[11] = stopped_milliseconds */
   7,   /* field[7] = watermark_milliseconds */
 };
 static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[5 + 1] =
@@ -7124,7 +7137,7 @@ static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[5 
   { 210, 4 },
   { 310, 7 },
   { 403, 10 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
 {
@@ -7134,7 +7147,7 @@ const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
   "Raftoral__Engine__MachineState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MachineState),
-  11,
+  12,
   raftoral__engine__machine_state__field_descriptors,
   raftoral__engine__machine_state__field_indices_by_name,
   5,  raftoral__engine__machine_state__number_ranges,

@@ -1002,8 +1002,10 @@ public struct MachineState: ComparedByEncoding {
     public var closedGroupIDs: [GroupID]
     /// The attempts from before this rewind are marked, or it has lost nothing.
     public var doubtedIndex: LogIndex
+    /// Of a planned switch, until the first entry after it.
+    public var stoppedMilliseconds: Int64
 
-    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], watermarkMilliseconds: Int64 = 0, lacksDefault: Bool = false, logMilliseconds: Int64 = 0, closedGroupIDs: [GroupID] = [], doubtedIndex: LogIndex = 0) {
+    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], watermarkMilliseconds: Int64 = 0, lacksDefault: Bool = false, logMilliseconds: Int64 = 0, closedGroupIDs: [GroupID] = [], doubtedIndex: LogIndex = 0, stoppedMilliseconds: Int64 = 0) {
         self.level = level
         self.highestNamespace = highestNamespace
         self.newestForgotten = newestForgotten
@@ -1015,6 +1017,7 @@ public struct MachineState: ComparedByEncoding {
         self.logMilliseconds = logMilliseconds
         self.closedGroupIDs = closedGroupIDs
         self.doubtedIndex = doubtedIndex
+        self.stoppedMilliseconds = stoppedMilliseconds
     }
 }
 
@@ -1043,11 +1046,13 @@ extension MachineState: ProtobufMessage {
             lacksDefault: raw.pointee.lacks_default != 0,
             logMilliseconds: raw.pointee.log_milliseconds,
             closedGroupIDs: try FieldReader.list(raw.pointee.n_closed_group_ids, raw.pointee.closed_group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.MachineState.closed_group_ids") },
-            doubtedIndex: try FieldReader.identifier(raw.pointee.doubted_index, "raftoral.engine.MachineState.doubted_index"))
+            doubtedIndex: try FieldReader.identifier(raw.pointee.doubted_index, "raftoral.engine.MachineState.doubted_index"),
+            stoppedMilliseconds: raw.pointee.stopped_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.stoppedMilliseconds != 0 { writer.varint(404, UInt64(truncatingIfNeeded: self.stoppedMilliseconds)) }
         if self.doubtedIndex.rawValue != 0 { writer.varint(403, UInt64(truncatingIfNeeded: self.doubtedIndex.rawValue)) }
         if !self.closedGroupIDs.isEmpty { let mark = writer.count; for element in self.closedGroupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(312, since: mark) }
         if self.logMilliseconds != 0 { writer.varint(311, UInt64(truncatingIfNeeded: self.logMilliseconds)) }

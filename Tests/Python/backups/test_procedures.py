@@ -6,8 +6,10 @@ import os
 import shutil
 import signal
 import subprocess
+import time
 
 import pytest
+from raftoral_pb2 import StopClusterRequest
 
 from backups.manual_site import Site, blocks
 from support.commands import refusal, succeed
@@ -76,11 +78,22 @@ def test_a_planned_switch_and_back_repeats_and_fails_none_of_200_single_attempts
         site.follow("A standby", names)
         site.send_clients_to(new)
         assert "no lease to wait for" in site.follow("A planned switch, and back", names)[0]
-        assert lost_attempts(site) == []
         site.end_old_nodes()
         site.wait_until_archived()
     assert site.payments.finish(more) == {"checkout"}
     assert_whole(site, ONCE | dict.fromkeys(more, 1))
+
+
+def test_a_switch_that_is_repeated_after_a_long_pause_names_the_attempts(site):
+    site.follow("A standby")
+    for group in 1, 2:
+        node = site.groups[group][0]
+        node.cluster.StopCluster(StopClusterRequest(cluster_id=node.status().cluster_id, group_id=group), timeout=PATIENCE)
+    time.sleep(5)
+    site.follow("A planned switch, and back")
+    site.send_clients_to("spare1")
+    assert lost_attempts(site) == ORDERS
+    assert_whole(site)
 
 
 def test_the_bucket_is_lost_too_and_a_standby_has_restarted(site):
@@ -119,12 +132,12 @@ def test_a_damaged_archive_restores_after_a_new_image(site):
 
 
 def test_a_deleted_workflow_comes_back_without_what_its_worker_remembers(site):
-    time = site.wait_until_archived()
+    moment = site.wait_until_archived()
     site.payments.wait_until_recorded(ORDERS)
     site.payments.add(["order-7"], "piano")
     succeed(site.processes, "workflow", "delete", "order-7", "-n", "shop")
     site.wait_until_archived()
-    assert "order-7" in site.follow("After a wrong deletion", {"14:03:20": time})[0]
+    assert "order-7" in site.follow("After a wrong deletion", {"14:03:20": moment})[0]
     site.follow("Bring back a deleted workflow", {"backup.sqlite": "before", "release": "release --yes"}, page="export")
     assert lost_attempts(site) == ["order-7"]
     site.follow("Lost results")

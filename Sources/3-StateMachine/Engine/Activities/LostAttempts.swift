@@ -6,11 +6,7 @@ import RaftoralTemporalMessages
 // in doubt until its worker is heard, an operator decides, or it times out.
 
 extension ExecutionMachine {
-    /// - Parameter isLossless: the group had stopped for a planned switch.
-    package func rewind(to index: LogIndex, isLossless: Bool) {
-        if isLossless, rules.doubtsAttempts, doubtedIndex == rewoundIndex { doubtedIndex = index }
-        rewoundIndex = index
-    }
+    package var rewinds: Rewinds { Rewinds(engine: self) }
 
     /// The leader has yet to go through the runs from before the last rewind.
     package var isDoubting: Bool { doubtedIndex < rewoundIndex && rules.doubtsAttempts }
@@ -18,6 +14,28 @@ extension ExecutionMachine {
     /// Call it before an attempt may time out, which may be earlier than the leader gets to its run.
     func doubtAttempts(of run: Execution) {
         if isDoubting, run.id.index < rewoundIndex { run.activities.doubt(before: rewoundIndex) }
+    }
+}
+
+package struct Rewinds {
+    /// After a planned switch with a longer pause, attempts are in doubt. Python's workers may give up reporting after 5 s.
+    private static let harmlessPauseMillisecondsMax: Int64 = 4_000
+
+    let engine: ExecutionMachine
+
+    /// - Parameter milliseconds: when the group has stopped for a planned switch.
+    package func record(at index: LogIndex, stoppedAt milliseconds: Int64? = nil) {
+        engine.stoppedMilliseconds =
+            engine.rules.doubtsAttempts && engine.doubtedIndex == engine.rewoundIndex ? milliseconds ?? 0 : 0
+        engine.rewoundIndex = index
+    }
+
+    package func resume(at milliseconds: Int64) {
+        guard engine.stoppedMilliseconds > 0 else { return }
+        if milliseconds - engine.stoppedMilliseconds <= Self.harmlessPauseMillisecondsMax {
+            engine.doubtedIndex = engine.rewoundIndex
+        }
+        engine.stoppedMilliseconds = 0
     }
 }
 

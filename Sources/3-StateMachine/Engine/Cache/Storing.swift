@@ -96,7 +96,8 @@ extension ExecutionMachine {
             level: rules.level, highestNamespace: namespaces.highestNumber, newestForgotten: remembered.newestForgotten,
             rewoundIndex: rewoundIndex, split: split, origins: origins, watermarkMilliseconds: answers.watermark,
             lacksDefault: namespaces.standard.isDeleted, logMilliseconds: answers.aheadMilliseconds,
-            closedGroupIDs: namespaces.stubs.closedGroups, doubtedIndex: doubtedIndex)
+            closedGroupIDs: namespaces.stubs.closedGroups, doubtedIndex: doubtedIndex,
+            stoppedMilliseconds: stoppedMilliseconds)
     }
 
     // MARK: - Loading
@@ -106,7 +107,7 @@ extension ExecutionMachine {
     ) {
         rules = Rules(level: stored.level)
         (rewoundIndex, answers.aheadMilliseconds) = (stored.rewoundIndex, stored.logMilliseconds)
-        doubtedIndex = stored.doubtedIndex
+        (doubtedIndex, stoppedMilliseconds) = (stored.doubtedIndex, stored.stoppedMilliseconds)
         answers.watermark = stored.watermarkMilliseconds
         remembered.newestForgotten = stored.newestForgotten
         namespaces.restore(records, highestNumber: stored.highestNamespace, hasDefault: !stored.lacksDefault)

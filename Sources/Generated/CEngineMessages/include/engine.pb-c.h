@@ -857,10 +857,14 @@ struct  Raftoral__Engine__MachineState
    * the attempts from before this rewind are marked, or it has lost nothing
    */
   uint64_t doubted_index;
+  /*
+   * of a planned switch, until the first entry after it
+   */
+  int64_t stopped_milliseconds;
 };
 #define RAFTORAL__ENGINE__MACHINE_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__machine_state__descriptor) \
-    , 0, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0,NULL, 0 }
+    , 0, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0,NULL, 0, 0 }
 
 
 /*

@@ -94,6 +94,10 @@ final class SimulatedBucket {
         func abandon() { for number in failures.keys.sorted() { failures.removeValue(forKey: number)?() } }
 
         func create(_ name: String, _ content: [UInt8], completion: @escaping Completion<Bool>) {
+            invariant(
+                name.dropLast(name.hasSuffix(".jsonl") ? 6 : 0).allSatisfy {
+                    $0.isLetter || $0.isNumber || "-/".contains($0)
+                }, "real stores take the name")
             request(.create, name, isHeld: bucket.holds(loop.host, name), completion) { [bucket] in
                 guard bucket.objects[name] == nil else { return false }
                 bucket.objects[name] = content

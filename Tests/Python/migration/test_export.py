@@ -343,6 +343,18 @@ def test_late_calls_of_a_move_do_nothing_and_the_old_cluster_stays_closed(old, n
     assert new.json("import", "--held", "list")["count"] == 1 and new.pauses("Nightly")
 
 
+def test_the_source_of_a_finished_move_continues_nothing_of_it(old, processes):
+    old["order"].start()
+    add_schedule(old, "Nightly")
+    old.run("export", "--move", "--out", "move.jsonl")
+    old.run("export", "--finish", "move.jsonl", "--yes")
+    old.run("import", "--open", "--yes")
+    old.run("export", "--move", "--out", "next.jsonl")
+    old.run("export", "--undo", "--yes")
+    wait_for("the run is deleted", lambda: processes.run("import", "--from", "move.jsonl", *old.flags)[0] == 0)
+    assert old.holds("order") and old.pauses("Nightly")
+
+
 @pytest.mark.parametrize("out", ["runs.jsonl", "folder"])
 def test_unknown_fields_survive_an_export(old, new, out):
     old["order"].start(input=Payloads.FromString(b"\xf2\x7f\x03new"))

@@ -24,7 +24,7 @@ package final class FileImport {
     private var moveSuffix = ""
     /// Whether the last import has released the runs of this same move.
     private var isRepetition = false
-    /// That import has also ended. So what the cluster lacks may have run here, and been deleted or moved on.
+    /// That import has also ended, or the move is from this namespace. So what the cluster lacks may have run here, and been deleted or moved on.
     private var isFinished = false
     private var children: AwaitedChildren?
 
@@ -57,6 +57,13 @@ package final class FileImport {
         var settings = try manifest.map { try NamespaceSettings(json: $0.settings) }
         if let manifest, manifest.isMove {
             try await recognizeMove(manifest, allowsRename: allowsRename)
+            if let id = namespace?.namespaceInfo?.id, !id.isEmpty, id == settings?.namespace.namespaceInfo?.id {
+                (isRepetition, isFinished) = (true, true)
+            }
+            if isFinished {
+                report.warn(
+                    "This namespace has already imported or exported this move, so its schedules stay as they are.")
+            }
             settings?.isMove = !isRepetition
             if isFinished {
                 settings = nil
@@ -214,7 +221,7 @@ package final class FileImport {
     private func addWarnings() {
         if report.held > 0, report.outcome != .stopped {
             report.warn(
-                "Running runs that their source did not hold arrive held: \(report.held). Their steps may repeat. "
+                "Running runs that may have continued elsewhere arrive held: \(report.held). Their steps may repeat. "
                     + "When they run nowhere else, release them with 'raftoral import --namespace \(target.namespace) --held release'."
             )
         }

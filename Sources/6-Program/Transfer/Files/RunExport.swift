@@ -206,6 +206,10 @@ package final class RunExport {
             for run in batch.omitted { fail(run.workflowID, run.runID, run.problem) }
             try await resolve(batch.runs.filter { $0.stage == .fenced }, deletes: true)
         }
+        for schedule in try NamespaceSettings(json: manifest.settings).schedules
+        where report.problems == 0 && schedule.pause(by: ScheduleMove.export(manifest.query)) != nil {
+            try await schedule.retire(on: cluster, context)
+        }
         var isOver = manifest.query.isEmpty && report.problems == 0
         if isOver { try await pages(.held) { if !$0.runs.isEmpty { isOver = false } } }
         try await cluster.setGate { if isOver, $0.closure == .exporting { $0.closure = .exported } }

@@ -136,6 +136,13 @@ package struct SourceSchedule {
         return true
     }
 
+    /// The move is finished, so the next one with the same query neither takes nor resumes this schedule.
+    func retire(on server: any NamespaceClient, _ context: TransferContext) async throws {
+        guard hasMoved, try await Self.read(id, on: server)?.state.notes == state.notes else { return }
+        try await patch(
+            .init(pause: "Moved by raftoral (finished). It continues in another cluster"), on: server, context)
+    }
+
     private func patch(_ patch: Temporal.SchedulePatch, on server: any NamespaceClient, _ context: TransferContext)
         async throws
     {

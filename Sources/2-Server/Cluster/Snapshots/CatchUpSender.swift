@@ -147,6 +147,12 @@ final class CatchUpSender {
         let known = progress.state == .probe ? max(progress.match, progress.next - 1) : progress.match
         if transfer.awaitsImage, known < transfer.start { return }
         transfer.awaitsImage = false
+        if known < transfer.start {
+            transfer.restart(after: known, now: now)
+            // The member has a former leader's entries there. The core lacks the terms, so it would go back one entry at a time. A member
+            // answers an append before its commit index with that index, where the logs agree.
+            mailbox.send(Message(kind: .append, to: progress.id, from: node.id, term: group.core.term), of: group.id)
+        }
         if known != transfer.start {
             transfer.start = known
             transfer.lastProgress = now

@@ -14,9 +14,8 @@ struct RunningRuns {
         var moveCount = 0
         sides.waitBegan = nil
         while true {
-            // A command that takes up the fences has just listed, and the workers had stopped before that.
-            let isResuming = try sides.catalog.count(RunFilter.state(.saved)) > 0
-            let lags = isResuming ? false : try await sides.listSource(onlyRecent: true)
+            // Known runs move first, because a list follows them anyway.
+            let lags = try sides.catalog.count(pending) > 0 ? false : try await sides.listSource(onlyRecent: true)
             if try sides.catalog.count(pending) == 0 {
                 // A list that has the fences also has the starts before them.
                 guard lags else { break }

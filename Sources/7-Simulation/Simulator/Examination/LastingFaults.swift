@@ -23,7 +23,8 @@ final class LastingFaults {
     func cutLink(bothWays: Bool, choice: UInt64) {
         var random = SeededRandom(seed: choice)
         let leaders = exam.leaders.shuffled(using: &random)
-        guard stopped.isEmpty, let near = leaders.first,
+        // After a restore, two nodes may be all there are.
+        guard stopped.isEmpty, cluster.active.count > 2, let near = leaders.first,
             let far = leaders.dropFirst().first ?? random.pick(cluster.active.filter { $0 !== near })
         else { return }
         let directions = [(near.host, far.host), (far.host, near.host)].shuffled(using: &random)

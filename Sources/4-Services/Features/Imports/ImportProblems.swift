@@ -18,7 +18,8 @@ extension Finding {
             journal.openDeadlineMilliseconds, journal.phase == .undoing || journal.phase == .discarding
         )
         let query = journal.query.isEmpty ? "" : " with the query \"\(journal.query.shortened(to: 500))\""
-        let closed = namespace.isClosed ? " The namespace starts no workflows." : ""
+        let others = journal.gate?.openTypes.isEmpty == false ? ", except those of types that have moved" : ""
+        let closed = namespace.isClosed ? " The namespace starts no workflows\(others)." : ""
         let warning = deadline.map {
             " Finish it before \(CivilDate.text(seconds: $0 / 1_000)), when the source may delete the runs that it has terminated."
         }

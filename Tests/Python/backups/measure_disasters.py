@@ -4,10 +4,10 @@ import subprocess
 import threading
 import time
 
+from backups.bucket_node import ARCHIVE, start, wait_for_uploads
 from backups.manual_site import Site
 from backups.memory_bucket import MemoryBucket
 from backups.object_stores import with_variables
-from backups.test_store_faults import ARCHIVE, start, wait_for_uploads
 
 
 def test_pause_of_a_planned_switch(processes, monkeypatch):

@@ -3,6 +3,7 @@
 import urllib.error
 import urllib.request
 
+from support.commands import succeed
 from support.nodes import PATIENCE, Node, free_port, wait_for
 
 
@@ -57,3 +58,7 @@ def promote(processes, standbys, *flags, within=PATIENCE):
     code, out, err = processes.run("standby", "promote", "--members", members, "--timeout", within, *flags, within=2 * within)
     assert code == 0, out + err + "".join(standby.err.text for standby in standbys)
     return out
+
+
+def variable(processes, node, *words):
+    return succeed(processes, "variable", *words, "--address", f"{node.address},{node.address}", "--timeout", PATIENCE)

@@ -5,8 +5,7 @@ import signal
 import pytest
 
 from backups.folder_archive import ARCHIVE, DOWN
-from backups.standbys import Standby, promote
-from backups.test_standby_fitness import variable
+from backups.standbys import Standby, promote, variable
 from support.commands import refusal
 from support.nodes import wait_for
 

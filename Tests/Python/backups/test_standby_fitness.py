@@ -7,15 +7,11 @@ import socket
 import pytest
 
 from backups.folder_archive import ARCHIVE
-from backups.standbys import Standby, promote
-from support.commands import refusal, succeed
-from support.nodes import PATIENCE, wait_for, wait_for_voters
+from backups.standbys import Standby, promote, variable
+from support.commands import refusal
+from support.nodes import wait_for, wait_for_voters
 
 pytestmark = pytest.mark.usefixtures("bucket")
-
-
-def variable(processes, node, *words):
-    return succeed(processes, "variable", *words, "--address", f"{node.address},{node.address}", "--timeout", PATIENCE)
 
 
 def test_a_taken_port_refuses_the_switch_and_a_damaged_store_is_loaded_again(processes):

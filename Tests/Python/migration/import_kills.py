@@ -5,7 +5,6 @@ Without that program, a second Python worker takes its share.
 """
 
 import collections
-import concurrent.futures
 import json
 import os
 import pathlib
@@ -15,7 +14,7 @@ import sys
 import time
 
 from migration.import_faults import Faults, Signals
-from migration.moves import Move, source_server
+from migration.moves import LIMITS, Move, each, source_server
 from support.digests import check_digests
 from support.nodes import PATIENCE, Program, wait_for
 from support.temporal_player import payload
@@ -27,7 +26,6 @@ KINDS = ("waits", "waits", "done", "queued", "queued", "parent", "timer", "timer
 VALUES = {"waits": None, "done": "source", "queued": "target", "timer": True, "retry": "half"}
 # Tasks that no worker takes at once cost the source further writes.
 BACKLOG_MAX = 20
-LIMITS = ("frontend.rps", "frontend.namespaceRPS", "history.rps", "matching.rps")
 
 
 class Workers:
@@ -53,15 +51,6 @@ class Workers:
         for program in self.programs:
             program.send(signal.SIGTERM)
         self.wait()
-
-
-def each(function, items):
-    with concurrent.futures.ThreadPoolExecutor(16) as threads:
-        futures = [threads.submit(function, item) for item in items]
-        try:
-            return [future.result() for future in futures]
-        finally:
-            threads.shutdown(cancel_futures=True)
 
 
 def begin_workflows(move, workers):

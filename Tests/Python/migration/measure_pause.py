@@ -7,9 +7,8 @@ import time
 import pytest
 
 from migration.busy_bank import Bank, start_request
-from migration.import_kills import LIMITS, each
 from migration.moved_runs import is_held
-from migration.moves import Move, source_server
+from migration.moves import LIMITS, Move, each, source_server
 from support.nodes import wait_for
 
 

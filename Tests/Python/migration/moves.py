@@ -1,5 +1,6 @@
 """Moves of namespaces from Temporal's development server to a node, by `raftoral import`."""
 
+import concurrent.futures
 import json
 
 from support.grpc_proxy import channel_to
@@ -16,6 +17,16 @@ SOURCE_SETTINGS = [
     # The default is 10 lists a second.
     "frontend.namespaceRPS.visibility=1000",
 ]
+LIMITS = ("frontend.rps", "frontend.namespaceRPS", "history.rps", "matching.rps")
+
+
+def each(function, items):
+    with concurrent.futures.ThreadPoolExecutor(16) as threads:
+        futures = [threads.submit(function, item) for item in items]
+        try:
+            return [future.result() for future in futures]
+        finally:
+            threads.shutdown(cancel_futures=True)
 
 
 def source_server(processes, *flags, settings=()):

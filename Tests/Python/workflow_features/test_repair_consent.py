@@ -408,19 +408,31 @@ def test_an_update_whose_caller_has_heard_of_its_failure_needs_consent(order):
     assert list(order.plan().risks) == ["The caller of update add has heard that it failed. Its handler would continue."]
 
 
-@pytest.mark.parametrize("kind", ["signal", "cancellation", "child"])
+def fail_in_the_task_of(order, request):
+    check = command("record_marker", marker_name="core_local_activity", failure=DOWN)
+    order.run(request, check, command("fail_workflow_execution", failure={"message": DOWN["message"]}))
+
+
+def test_a_child_that_began_after_the_end_of_the_run_is_taken_over(order):
+    other = Order(order.node, order.processes, f"{order.name}/other")
+    start = {"workflow_type": {"name": "Pay"}, "task_queue": other.queue, "parent_close_policy": "PARENT_CLOSE_POLICY_ABANDON"}
+    fail_in_the_task_of(order, command("start_child_workflow_execution", workflow_id=other.name, **start))
+    other.complete(task := other.task(), command("complete_workflow_execution"))
+    assert not order.plan().risks
+    order.repair()
+    order.history("child_workflow_execution_completed")
+    assert other.describe().workflow_execution_info.execution == task.workflow_execution
+
+
+@pytest.mark.parametrize("kind", ["signal", "cancellation"])
 def test_a_request_that_the_run_has_not_heard_back_from_needs_consent(order, kind):
     other = Order(order.node, order.processes, f"{order.name}/other")
-    if kind != "child":
-        other.run()
-    start = {"workflow_type": {"name": "Pay"}, "task_queue": other.queue, "parent_close_policy": "PARENT_CLOSE_POLICY_ABANDON"}
+    other.run()
     request = {
         "signal": command("signal_external_workflow_execution", execution=other.execution, signal_name="credit"),
         "cancellation": command("request_cancel_external_workflow_execution", workflow_id=other.name),
-        "child": command("start_child_workflow_execution", workflow_id=other.name, **start),
     }[kind]
-    check = command("record_marker", marker_name="core_local_activity", failure=DOWN)
-    order.run(request, check, command("fail_workflow_execution", failure={"message": DOWN["message"]}))
+    fail_in_the_task_of(order, request)
     plan = order.plan()
     (risk,) = plan.risks
     assert plan.obstacle and risk.startswith(f"The {kind} ") and " may have " in risk

@@ -41,7 +41,7 @@ package final class ArchiveChain {
     package let bugs: ArchiveBugs
     /// For the simulator: hears each link that `append` or `end` has confirmed.
     package var didAccept: (ObjectHeader) -> Void = { _ in }
-    /// A request for a pause has appeared between two looks at the floor. One that a failed promotion has left does not count again.
+    /// The last listing of `floor/` had a new pause request. A request left by a failed promotion counts only once.
     var isAskedToPause = false
     /// The successor whose standby has left its mark beside the floors.
     private(set) var takenBy: String?

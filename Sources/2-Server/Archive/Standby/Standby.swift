@@ -364,7 +364,7 @@ package final class Standby {
 
     // MARK: - Without the archive
 
-    /// The standby takes the order between two looks at the archive.
+    /// The standby handles the request before it next polls the archive.
     package func detach(_ order: DetachStandbyRequest, completion: @escaping (ArchiveError?) -> Void) {
         guard orders.isEmpty else { return completion(.refused("another promotion is under way: try again")) }
         orders.append((order, completion))

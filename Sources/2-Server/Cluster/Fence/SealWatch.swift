@@ -9,7 +9,7 @@ struct SealWatch {
     static let leaderlessMillisecondsMax: UInt64 = 5_000
     /// It serves without that look when the store has not answered for so long.
     static let silentLookMillisecondsMax: UInt64 = 3_000
-    /// The time for that look at a store that has answered.
+    /// The timeout of the check for a seal, once the store has answered its first request.
     static let lookMillisecondsMax: UInt64 = 20_000
 
     /// Only a look that has begun after the absence counts, so its beginning names it.

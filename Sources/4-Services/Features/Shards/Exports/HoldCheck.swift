@@ -17,7 +17,7 @@ import RaftoralWorkflows
 ///   in the other cluster.
 ///
 /// A copy of a message that the network delays from before the hold until after `--finish` can still act in the old
-/// cluster.
+/// cluster if the move has a query. Otherwise the closed namespace refuses it.
 struct HoldCheck {
     private var questions: [CheckHoldRequest] = []
     /// The ids of the messages that the questions are about. The hold waits for the answers to all others.

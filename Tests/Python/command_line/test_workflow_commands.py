@@ -235,16 +235,38 @@ def test_a_night_on_call_needs_only_raftoral(night):
     wait_for("a healthy status", lambda: night.json("status", code=None)["health"] == "well")
 
 
-def test_a_copy_waits_until_the_failed_compensation_of_a_child_is_repaired(shop):
-    def failure(kind):
-        return command("fail_workflow_execution", failure={"message": "no", "application_failure_info": {"type": kind}})
+def failure(kind):
+    return {"message": "no", "application_failure_info": {"type": kind, "non_retryable": True}}
 
-    parent, child = shop.player("saga"), shop.player("payment")
+
+def fail(player, kind):
+    player.complete(player.task(), command("fail_workflow_execution", failure=failure(kind)))
+
+
+def compensate_in_a_child(shop, name):
+    parent, child = shop.player(name), shop.player(f"{name}-payment")
     parent.run(command("start_child_workflow_execution", **child.start_request()))
     parent.complete(parent.task())
-    child.complete(child.task(), failure("CompensationFailed"))
-    parent.complete(parent.task(), failure("Declined"))
-    assert "A compensation of 'payment' has failed" in shop("workflow start --like saga", code=1)
-    shop("workflow repair payment --allow-repeats --yes")
-    child.complete(child.task(), failure("Declined"))
-    shop("workflow start --like saga")
+    child.complete(child.task(), child.schedule("undo refund#1", activity_type={"name": "refund"}))
+    return parent, child
+
+
+@pytest.mark.parametrize("reported", ["CompensationFailed", "Wrapped"])
+def test_a_copy_waits_until_the_failed_compensation_of_a_child_is_repaired(shop, reported):
+    parent, child = compensate_in_a_child(shop, reported)
+    child.call("RespondActivityTaskFailed", task_token=child.activity_task().task_token, failure=failure("Outage"))
+    fail(child, reported)
+    fail(parent, "Declined")
+    assert f"of '{reported}-payment' has" in shop(f"workflow start --like {reported}", code=1)
+    shop(f"workflow repair {reported}-payment --step refund --allow-repeats --yes")
+    assert "still in effect" in shop(f"workflow start --like {reported}", code=1)
+    child.complete(child.task())
+    child.call("RespondActivityTaskCompleted", task_token=child.activity_task().task_token)
+    fail(child, "Declined")
+    shop(f"workflow start --like {reported}")
+
+
+def test_a_copy_is_refused_after_a_termination_has_interrupted_a_compensation(shop):
+    parent, _ = compensate_in_a_child(shop, "saga")
+    parent.terminate()
+    assert "The compensation 'refund' of 'saga-payment' has not completed" in shop("workflow start --like saga", code=1)

@@ -192,6 +192,7 @@ def test_19_a_repair_retries_the_failed_compensation_and_not_the_block(site):
     assert failure(run).type == "Declined" and site.effects() == ["refund"]
     code, _, refusal = site.processes.run("workflow", "repair", run.id, "--yes", "--address", site.address)
     assert code == 1 and "A saga has compensated with the activity refund" in refusal and "--like" in refusal
+    site.command("workflow", "start", "--like", run.id)
 
 
 def test_19_a_failing_task_group_swallows_no_cancellation(site):

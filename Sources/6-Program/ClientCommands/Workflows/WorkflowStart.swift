@@ -116,7 +116,7 @@ extension WorkflowCommands {
                 throw ClientFailure(
                     "The history of '\(workflow)' has no start event. Give --type and --input instead of --like.")
             }
-            try await client.refuseFailedCompensations(in: run, scope)
+            try await client.refuseOwedCompensations(in: run, scope)
             return request
         }
 

@@ -5,85 +5,7 @@ import XCTest
 
 @testable import RaftoralEngine
 
-/// Two shards of one namespace. The tests carry the messages, so that they can repeat and delay them.
-final class RemoteMessageTests: XCTestCase {
-    /// This shard has the workflow `w`, and the other one has `far`.
-    private var here = Bench()
-    private var there = Bench()
-    private var far: String { ids(of: there)[0] }
-
-    override func setUp() { begin(atLevel: Version.protocolLevel) }
-
-    private func begin(atLevel level: UInt32) {
-        (here, there) = (Bench(level: level), Bench(level: level))
-        let hash = StableHash.workflow("w", in: defaultNamespace)
-        for range in HashRange.parts(2) {
-            (range.contains(hash) ? here : there).machine.namespaces.standard.record.hashRange = range
-        }
-        here.start()
-    }
-
-    private func ids(of bench: Bench) -> [String] {
-        (0..<40).map { "id-\($0)" }.filter { bench.machine.namespaces.standard.owns(id: $0) }
-    }
-
-    private func open(in bench: Bench) -> [(run: LogIndex, remote: RemoteMessage)] {
-        bench.machine.cache.runs.flatMap { run in run.outbox.sendable.map { (run.id.index, $0) } }
-    }
-
-    private func first(in bench: Bench) throws -> RemoteMessage { try XCTUnwrap(open(in: bench).first).remote }
-
-    @discardableResult
-    private func receive(_ remote: RemoteMessage, in bench: Bench, sent: Int64 = 1_000_000) -> MessageAnswer? {
-        let result = bench.apply(.receiveMessage(remote: remote, sentMilliseconds: sent))
-        if case .answered(let answer) = result { return answer } else { return nil }
-    }
-
-    /// Each message and each answer arrives twice.
-    private func settle(line: UInt = #line) {
-        for _ in 0..<16 {
-            for (from, to) in [(there, here), (here, there)] {
-                from.pass(0)
-                for (run, remote) in open(in: from) {
-                    guard let answer = receive(remote, in: to) else { continue }
-                    XCTAssertEqual(receive(remote, in: to), answer, line: line)
-                    for _ in 0..<2 { from.apply(.answerMessages(run: run, answers: [answer])) }
-                }
-            }
-        }
-        XCTAssertEqual(open(in: here).count + open(in: there).count, 0, line: line)
-    }
-
-    private func events(_ word: String, of id: String = "w") -> [String] {
-        (id == "w" ? here : there).events(id).filter { $0.lowercased().contains(word) && !$0.hasSuffix("Initiated") }
-    }
-
-    /// Completes a further workflow task of `w`, and returns the id of that event.
-    private func addResetPoint() -> Int64 {
-        here.signal("go")
-        here.complete(here.take())
-        return here.run.history.count
-    }
-
-    private func reset(to eventID: Int64, of base: String = "", as runID: String = "reset") {
-        let request = Temporal.ResetWorkflowExecutionRequest(
-            workflowExecution: .init(workflowID: "w", runID: base), workflowTaskFinishEventID: eventID, requestID: runID
-        )
-        here.apply(.reset(.init(runID: runID, request: request)))
-        XCTAssertEqual(here.run.state.runID, runID)
-    }
-
-    private func cancelChild(_ id: String) -> Temporal.Command.Attributes {
-        .requestCancelExternalWorkflowExecutionCommandAttributes(.init(workflowID: id, childWorkflowOnly: true))
-    }
-
-    private func startChild(_ id: String, _ policy: Temporal.ParentClosePolicy) -> Temporal.Command.Attributes {
-        .startChildWorkflowExecutionCommandAttributes(
-            .init(workflowID: id, workflowType: .init(name: "child"), parentClosePolicy: policy))
-    }
-
-    private let wholeChild = ["childWorkflowExecutionStarted", "childWorkflowExecutionCompleted"]
-
+final class RemoteMessageTests: TwoShardsTestCase {
     func test_aChildThatEndsBeforeTheAnswerToItsStartRunsOnceAndReportsInOrder() throws {
         here.complete(here.take(), startChild(far, .abandon))
         receive(try first(in: here), in: there)
@@ -204,16 +126,6 @@ final class RemoteMessageTests: XCTestCase {
 
     // MARK: - Successors
 
-    /// Carries only the messages of the newest run of `w`.
-    private func settleNewest(or other: Execution? = nil) throws {
-        let run = other ?? here.run
-        for _ in 0..<8 {
-            guard let remote = run.outbox.sendable.first else { return }
-            let answer = try XCTUnwrap(receive(remote, in: there))
-            here.apply(.answerMessages(run: run.id.index, answers: [answer]))
-        }
-    }
-
     func test_atLevel8ASuccessorRepeatsASignal() throws {
         begin(atLevel: 8)
         there.start(far)
@@ -240,21 +152,6 @@ final class RemoteMessageTests: XCTestCase {
             XCTAssertEqual(events("child"), ["childWorkflowExecutionStarted"])
             XCTAssertTrue(there.run(far).isRunning)
             XCTAssertEqual(there.machine.runCount, count)
-        }
-    }
-
-    private func signal(_ name: String, to id: String) -> Temporal.Command.Attributes {
-        .signalExternalWorkflowExecutionCommandAttributes(.init(execution: .init(workflowID: id), signalName: name))
-    }
-
-    private var arrivedSignals: [String] {
-        let history = there.run(far).history
-        return (1...history.count).compactMap {
-            if case .workflowExecutionSignaledEventAttributes(let signal)? = history[$0] {
-                signal.signalName
-            } else {
-                nil
-            }
         }
     }
 
@@ -323,146 +220,7 @@ final class RemoteMessageTests: XCTestCase {
         XCTAssertEqual(here.run.outbox.remote.count, 0)
     }
 
-    // MARK: - Resets
-
-    func test_twoResetsWhileAStartIsInFlightKeepOneChild() throws {
-        here.complete(here.take(), .startChild(far), .signal(to: far))
-        receive(try first(in: here), in: there)
-        reset(to: addResetPoint())
-        here.complete(here.take(), cancelChild(far))
-        reset(to: addResetPoint(), as: "again")
-        settle()
-        XCTAssertTrue(there.run(far).state.isCancelRequested)
-        XCTAssertEqual(events("signal", of: far).count, 1)
-        there.complete(there.take(far), .done)
-        settle()
-        XCTAssertEqual(events("child"), wholeChild)
-        XCTAssertEqual(there.machine.runCount, 1)
-    }
-
-    func test_furtherResetsOfTheSameRunRepeatNoMessageThatWasInFlight() {
-        there.start(far)
-        here.complete(here.take(), .signal(to: far))
-        let (point, base) = (addResetPoint(), here.run.state.runID)
-        reset(to: point)
-        reset(to: point, of: base, as: "before the answer")
-        settle()
-        reset(to: point, of: base, as: "after the answer")
-        settle()
-        XCTAssertEqual(events("signal", of: far).count, 1)
-        XCTAssertEqual(events("external"), ["externalWorkflowExecutionSignaled"])
-    }
-
-    /// Before the second reset, the answer to the child's start has reached the runs with these numbers.
-    private func assertChildSurvivesTwoResets(answered: [Int], isStartRecorded: Bool = false) throws {
-        here.complete(here.take(), .startChild(far))
-        if isStartRecorded { settle() }
-        let (point, base) = (addResetPoint(), here.run)
-        reset(to: point)
-        let runs = [base, here.run]
-        for number in answered { try settleNewest(or: runs[number]) }
-        reset(to: point, of: base.state.runID, as: "second")
-        try settleNewest(or: runs[1])
-        settle()
-        XCTAssertTrue(there.run(far).isRunning)
-        there.complete(there.take(far), .done)
-        settle()
-        XCTAssertEqual(events("child"), wholeChild)
-    }
-
-    func test_aSecondResetSparesARecordedChild() throws {
-        try assertChildSurvivesTwoResets(answered: [1], isStartRecorded: true)
-    }
-    func test_aSecondResetSparesAChildThatNoRunKnows() throws { try assertChildSurvivesTwoResets(answered: []) }
-    func test_aSecondResetSparesAChildThatTheBaseKnows() throws { try assertChildSurvivesTwoResets(answered: [0]) }
-    func test_aSecondResetSparesAChildThatTheFirstKnows() throws { try assertChildSurvivesTwoResets(answered: [1]) }
-    func test_aSecondResetSparesAChildThatBothKnow() throws { try assertChildSurvivesTwoResets(answered: [0, 1]) }
-
-    func test_aResetEndsTheChildOfASuccessorThatHasTheSameID() {
-        here.complete(here.take(), .startChild(far))
-        let (point, base) = (addResetPoint(), here.run.state.runID)
-        here.signal("go")
-        here.complete(here.take(), .continued)
-        here.pass(1_000)
-        here.complete(here.take(), .startChild(far))
-        settle()
-        XCTAssertTrue(there.run(far).isRunning)
-        reset(to: point, of: base)
-        settle()
-        XCTAssertFalse(there.run(far).isRunning)
-    }
-
-    func test_aChildInFlightFromAfterTheResetPointKeepsRunning() {
-        here.complete(here.take(), .startChild(far))
-        reset(to: 4)
-        settle()
-        XCTAssertTrue(there.run(far).isRunning)
-    }
-
-    func test_theResetOfASuccessorDoesNotOvertakeItsPredecessor() throws {
-        here.complete(here.take(), .startChild(far))
-        settle()
-        here.complete(here.take(), .continued)
-        here.pass(1_000)
-        here.complete(here.take(), .startChild(far))
-        reset(to: addResetPoint())
-        try settleNewest()
-        settle()
-        XCTAssertEqual(events("child"), ["childWorkflowExecutionStarted"])
-        XCTAssertTrue(there.run(far).isRunning)
-    }
-
-    func test_aResetGetsTheFailureOfAStartInFlight() {
-        there.start(far)
-        here.complete(here.take(), .startChild(far))
-        reset(to: addResetPoint())
-        settle()
-        XCTAssertEqual(events("child"), ["startChildWorkflowExecutionFailed"])
-    }
-
-    func test_aResetFindsTheEndOfAChainWhoseIDWasUsedAgain() {
-        here.complete(here.take(), .startChild(far))
-        settle()
-        let point = addResetPoint()
-        there.complete(there.take(far), .continued)
-        there.pass(1_000)
-        there.complete(there.take(far), .done)
-        there.start(far)
-        reset(to: point)
-        settle()
-        XCTAssertEqual(events("child"), wholeChild)
-    }
-
-    func test_anAdoptionFollowsABoundedNumberOfImportedRuns() throws {
-        here.complete(here.take(), .startChild(far))
-        settle()
-        reset(to: addResetPoint())
-        there.complete(there.take(far), .continued)
-        there.pass(1_000)
-        there.complete(there.take(far), .done)
-        there.start(far)
-        var remote = try first(in: here)
-        guard case .adoption(var adoption)? = remote.message.content else { return XCTFail("no adoption is sent") }
-        for (left, outcome) in [(Int32(1), MessageOutcome.continued), (0, .notFound)] {
-            adoption.importedCount = Resets.importedRunCountMax - left
-            (remote.key.id, remote.message.content) = (Int64(left), .adoption(adoption))
-            XCTAssertEqual(receive(remote, in: there)?.outcome, outcome)
-        }
-    }
-
-    func test_aResetHearsHowChildrenHaveEndedThatAreDeletedBeforeTheirAdoption() {
-        let finished = ids(of: there)[1]
-        here.complete(here.take(), .startChild(far), .startChild(finished))
-        settle()
-        reset(to: addResetPoint())
-        there.complete(there.take(finished), .done)
-        for id in [far, finished] { there.apply(.delete(execution: .init(workflowID: id))) }
-        settle()
-        XCTAssertEqual(
-            events("child").dropFirst(2).sorted(),
-            ["childWorkflowExecutionCompleted", "childWorkflowExecutionTerminated"])
-        for id in [far, finished] { XCTAssertNil(there.machine.run(workflowID: id)) }
-    }
+    // MARK: - Lost messages
 
     /// One pass of the reconciler for `w`.
     private func reconcile(isGone: Bool = false, isRewound: Bool = false) {
@@ -505,38 +263,5 @@ final class RemoteMessageTests: XCTestCase {
         XCTAssertEqual(here.run.wait(awaitedMessage: nil)?.kind, .child)
         reconcile(isGone: true)
         XCTAssertEqual(events("child"), [wholeChild[0], "childWorkflowExecutionTerminated"])
-    }
-
-    func test_aResetRepeatsNoSignalThatHasWaitedWithinItsGroup() {
-        for (level, count): (UInt32, Int) in [(8, 2), (9, 1)] {
-            begin(atLevel: level)
-            let near = ids(of: here)[0]
-            here.start(near)
-            let protected = here.take(near)
-            here.run(near).state.spoiltTaskCount = 100
-            here.complete(here.take(), .signal(to: near))
-            let point = addResetPoint()
-            here.terminate()
-            here.complete(protected)
-            here.pass(1_000)
-            reset(to: point)
-            here.pass(1_000)
-            XCTAssertEqual(here.events(near).count { $0 == "workflowExecutionSignaled" }, count)
-        }
-    }
-
-    func test_aResetRepeatsNothingThatWasAnsweredAfterTheEnd() {
-        let other = ids(of: there)[1]
-        there.start(other)
-        here.complete(here.take(), .startChild(far), .signal(to: other))
-        let point = addResetPoint()
-        here.terminate()
-        settle()
-        reset(to: point)
-        settle()
-        XCTAssertEqual(events("signal", of: other).count, 1)
-        XCTAssertEqual(events("external"), ["externalWorkflowExecutionSignaled"])
-        XCTAssertEqual(events("child"), ["childWorkflowExecutionStarted", "childWorkflowExecutionTerminated"])
-        XCTAssertEqual(there.machine.runCount, 2)
     }
 }

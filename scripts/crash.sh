@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Everything that `make test` does by samples only. Without arguments all but the churn, else some of:
 #   operations  each operation of a disk failing, four ways, under a whole node
-#   bytes       each byte of a state store flipped, and under a whole node each byte of its directory
+#   bytes       each byte of a state store flipped, and under a whole node each byte of its directory: an hour on 2 cores
 #   log         long random histories of the log alone
 #   kills       200 times kill -9 on one node and on three; RAFTORAL_KILL_ROUNDS=N for another number
 #   churn       nodes added, removed, replaced, moved, killed under load; RAFTORAL_CHURN_ROUNDS=N changes, RAFTORAL_CHURN_SEED=S
@@ -9,11 +9,11 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# Each process takes its share of the points, and tells every few seconds how far it is.
+# Each process takes its share of the points, and tells every few seconds how far it is. jemalloc halves the time.
 points() { # TEST
     local part pid pids=() failed=0
     for part in $(seq "$jobs"); do
-        RAFTORAL_CRASH=all RAFTORAL_CRASH_PART="$part/$jobs" \
+        LD_PRELOAD=libjemalloc.so.2 RAFTORAL_CRASH=all RAFTORAL_CRASH_PART="$part/$jobs" \
             "$bin/raftoralPackageTests.xctest" "SimulatorTests.NodeCrashTests/$1" &
         pids+=($!)
     done
@@ -54,7 +54,6 @@ done
 jobs=$(nproc)
 bin=${PROGRAMS:-}
 if [ -z "$bin" ]; then
-    # Optimized, it takes minutes and not hours.
     optimized=(-c release -Xswiftc -enable-testing --scratch-path .build/crash)
     scripts/swift-build.sh --build-tests "${optimized[@]}" -j "$jobs"
     bin=$PWD/.build/crash/release

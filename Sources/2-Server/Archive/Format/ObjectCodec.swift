@@ -95,7 +95,8 @@ package struct ObjectCodec: Sendable {
         let frame = try frame(of: &bytes, name)
         try decrypt(&bytes, frame, describe(name))
         var unpacked = 0
-        let body = [UInt8](unsafeUninitializedCapacity: frame.plainByteCount) { buffer, count in
+        // With a capacity of 0, this initializer writes its count into the empty storage that all threads share.
+        let body = [UInt8](unsafeUninitializedCapacity: max(1, frame.plainByteCount)) { buffer, count in
             unpacked = bytes[frame.body].withUnsafeBytes {
                 ZSTD_decompress(buffer.baseAddress, frame.plainByteCount, $0.baseAddress, $0.count)
             }

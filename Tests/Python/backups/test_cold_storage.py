@@ -246,3 +246,26 @@ def test_a_new_leader_exports_to_a_bucket_after_an_outage(processes, tmp_path_fa
             player.channel = node.channel
             assert all(player.history(run_id=run).archived for run in runs)
             assert player.describe().workflow_execution_info.execution.run_id == runs[-1]
+
+
+def test_a_new_node_exports_after_the_namespace_is_deleted_in_which_the_others_have_met(processes, cold):
+    flags = ("--min-retention", "1s", "--cold-storage", cold)
+    nodes = processes.cluster(2, *flags)
+
+    def succeeds(*words):
+        return processes.run(*words, "--address", nodes[0].address)[0] == 0
+
+    def export_through(node, namespace):
+        wait_for("the node leads", lambda: succeeds("cluster", "transfer-leader", node.status().node_id))
+        player = Player(node.channel, f"order-{node.port}", namespace)
+        player.run(FINISH)
+        wait_until_exported(player)
+
+    assert succeeds("namespace", "create", "shop", "--retention", "1s", "--export", "on")
+    for node in nodes:
+        export_through(node, "shop")
+    assert succeeds("namespace", "delete", "shop", "--yes") and succeeds(*EXPORT)
+    late = processes.node("--peers", nodes[0].address, "--discovery-timeout", 300, *flags).wait_until_running()
+    wait_for_voters(late, 3)
+    export_through(late, "default")
+    assert len(lines(cold)) == 3

@@ -23,6 +23,8 @@ final class ColdWriter {
     private var numbers: [Namespace.Number] = []
     private var turns: [Namespace.Number: (at: Nanoseconds, hasMore: Bool, failure: String?)] = [:]
     private var isShared = false
+    /// The namespaces beside whose markers this node has left its id.
+    private var visited: Set<Namespace.Number> = []
     private var isExporting = false
     /// It is nil during a check.
     private var checkAt: Nanoseconds? = 0
@@ -44,6 +46,7 @@ final class ColdWriter {
 
     func reconcile(_ namespaces: [Namespace]) {
         numbers = namespaces.map(\.number)
+        visited.formIntersection(numbers)
         // A failure ends with its cause, also if that is a longer retention or a deleted run.
         let waiting = Set(namespaces.filter { leads && $0.exportLag(at: group.milliseconds) > 0 }.map(\.number))
         turns = turns.filter { waiting.contains($0.key) }
@@ -55,8 +58,9 @@ final class ColdWriter {
         store.check(cold) { [self] failure in
             checkAt = now + .milliseconds(Self.coldRetryMilliseconds)
             failedCheck = failure.map { (record.number, $0) }
-            if failure == nil { checkCount += 1 }
-            if failure == nil, mayBeUnshared { meetOthers(at: cold) }
+            guard failure == nil else { return visited.removeAll() }
+            checkCount += 1
+            if mayBeUnshared || isShared && !visited.contains(record.number) { meetOthers(at: cold, of: record.number) }
         }
     }
 
@@ -74,14 +78,16 @@ final class ColdWriter {
             && group.protocolLevel >= Version.guaranteesLevel
     }
 
-    /// Each node leaves its id beside the marker, and looks for another one.
-    private func meetOthers(at cold: ColdStorage) {
+    /// Each node leaves its id beside the marker, and looks for another one. It does so for every namespace, because a node that
+    /// starts later knows only the markers of those that still exist.
+    private func meetOthers(at cold: ColdStorage, of number: Namespace.Number) {
         let folder = cold.marker + "-nodes/"
         let own = folder + "\(group.node.id)"
         store.create(own, []) { [self] created in
             guard case .success = created else { return }
+            visited.insert(number)
             store.list(folder, after: "", countMax: 2) { [self] in
-                isShared = (try? $0.get().contains { $0 != own }) == true
+                if (try? $0.get().contains { $0 != own }) == true { isShared = true }
             }
         }
     }

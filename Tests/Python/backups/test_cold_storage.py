@@ -269,3 +269,19 @@ def test_a_new_node_exports_after_the_namespace_is_deleted_in_which_the_others_h
     wait_for_voters(late, 3)
     export_through(late, "default")
     assert len(lines(cold)) == 3
+
+
+def test_runs_stay_until_another_node_shares_the_folder(processes, cold):
+    flags = ("--min-retention", "1s", "--cold-storage")
+    leader = processes.node("--bootstrap", *flags, cold).wait_until_running()
+    assert processes.run(*EXPORT, "--address", leader.address)[0] == 0
+    processes.node("--peers", leader.address, *flags, f"{cold}-own").wait_until_running()
+    wait_for_voters(leader, 2)
+    player = Player(leader.channel, "order")
+    player.run(FINISH)
+    wait_for("the status names the cause", lambda: "all nodes must share that folder" in status(processes, leader))
+    assert not player.history().archived and not lines(cold)
+
+    processes.node("--peers", leader.address, *flags, cold).wait_until_running()
+    wait_until_exported(player)
+    assert len(lines(cold)) == 1

@@ -107,9 +107,10 @@ final class Clients {
         try? await caller(of: step).send(request).get()
     }
 
-    /// Nil with several groups, because each has a time of its own.
+    /// Nil with several groups, because each has a time of its own, and from a node without a leader, which reads its own clock.
     func clusterTime(_ step: Plan.Step) async -> Int64? {
-        outside.hasGroups ? nil : await read(GetOverviewRequest(), step)?.nowMilliseconds
+        guard !outside.hasGroups, let overview = await read(GetOverviewRequest(), step) else { return nil }
+        return overview.stateMilliseconds == 0 ? overview.nowMilliseconds : nil
     }
 
     func keep(_ step: Plan.Step, repetition: @escaping () async -> Void) {

@@ -64,14 +64,15 @@ final class Settlement {
         while now < end {
             await endSources()
             if now > start + Probe.patience { await stopLimitedJobs() }
-            let begin = now
+            let (begin, heardRunIDs) = (now, clients.outside.runIDs)
             if await haveJobsEnded(), let runs = await readAll(), let limits = await readLimits() {
                 let waits = clients.auditor.waits(in: runs, limits: limits)
                 since = Dictionary(waits.map { ($0, since[$0] ?? now) }) { first, _ in first }
                 let lengths = Dictionary(runs.map { ($0.runID, $0.events.count) }) { first, _ in first }
                 let isOverdue = { [now] (wait: Wait) in now - since[wait, default: now] > Probe.patience }
-                // The history does not show a task that only has updates.
+                // The history does not show a task that only has updates. A Nexus handler may start a run after the list is read.
                 if lengths == previous, !clients.auditor.hasAcknowledgedCalls(since: begin),
+                    clients.outside.runIDs == heardRunIDs,
                     waits.allSatisfy(isOverdue), !runs.contains(where: { $0.isOpen && $0.isPaused })
                 {
                     guard now < start + Self.longestTaskTimeout, await hasTaskWithLongTimeout(waits) else {

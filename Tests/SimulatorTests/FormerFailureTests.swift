@@ -67,6 +67,14 @@ final class FormerFailureTests: XCTestCase {
         3 2000 reset d newest last reapplying
         4 2002 deleteRun a newest temporal
         """,
+        "a reset waits unreported for an ended operation of a deleted endpoint": """
+        nodes 1 shards 1 archive false
+        1 0 start a plain refuse operation b starting idle
+        2 500 signal a current complete
+        3 1000 signal b current complete
+        4 1200 endpoint renewing
+        5 1500 reset a newest middle dropping
+        """,
         "a revived parent waits for a child that is gone": """
         nodes 1 shards 1 archive false
         1 0 backUp

@@ -5,6 +5,8 @@ package struct Wait: Hashable, CustomStringConvertible {
     package let workflowID: String
     package let runID: String
     package let rule: Rule
+    /// A reset has revived an operation whose result no run has kept, so the status may report it as lost.
+    package fileprivate(set) var mayBeLost = false
     private let subject: String
 
     init(_ run: Run, for subject: String, _ rule: Rule = .waitsEnd) {
@@ -74,7 +76,9 @@ extension Auditor {
                 continue
             }
             guard let childRunID = step.childRunID, let id = step.child?.workflowID else {
-                waits.append(Wait(run, for: "the end of event \(step.begin.eventID), \(step.begin.eventType)"))
+                var wait = Wait(run, for: "the end of event \(step.begin.eventID), \(step.begin.eventType)")
+                wait.mayBeLost = step.operation.map { evidence.hasAbandoned($0, in: run.workflowID) } ?? false
+                waits.append(wait)
                 continue
             }
             if !evidence.hasOpenRun(of: id, after: childRunID) {
@@ -107,6 +111,15 @@ extension Auditor {
 }
 
 extension Evidence {
+    /// Only a run that can be repaired keeps the results that come after its end.
+    fileprivate func hasAbandoned(_ operation: OperationName, in workflowID: String) -> Bool {
+        runs(of: workflowID).contains { run in
+            [.workflowExecutionCompleted, .workflowExecutionCanceled, .workflowExecutionContinuedAsNew]
+                .contains(run.end?.eventType)
+                && run.steps.contains { $0.end == nil && $0.operation?.tag == operation.tag }
+        }
+    }
+
     fileprivate func hasOpenRun(of workflowID: String, after firstRunID: String) -> Bool {
         runs(of: workflowID).contains { $0.isOpen && $0.start.firstExecutionRunID == firstRunID }
     }

@@ -140,7 +140,7 @@ struct Explanation {
                 "The result of an attempt of activity \(name) may be lost, because time has gone back since its start."
         case .lost:
             return
-                "\(type) waits for the \(group.cause) \"\(name)\", which a restore, a recovery or an import has lost."
+                "\(type) waits for the \(group.cause) \"\(name)\", which a reset, a restore, a recovery or an import has lost."
         case .otherShard:
             return group.cause == Wait.parent
                 ? "The parent \"\(name)\" in another shard has not confirmed the start of its child."

@@ -182,6 +182,7 @@ final class Settlement {
         for wait in waits {
             let shown = await status(of: wait)
             if let shown, shown.isStuck, !Self.poorExcuses.contains(shown.reason) { continue }
+            if wait.mayBeLost, shown?.reason == .lost { continue }
             if ["revive", "restore", "afterOutage"].contains(where: words.contains),
                 [.lost, .otherShard].contains(shown?.reason)
             {

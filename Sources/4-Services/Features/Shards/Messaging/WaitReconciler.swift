@@ -9,7 +9,7 @@ import RaftoralTransport
 import RaftoralWorkflows
 
 /// The leader goes through the runs that wait for children and Nexus operations, and asks the owners of those whether an end can
-/// still come. A deletion, an import or the recovery of a group may have lost it. `SettleWaits` acts on the answers.
+/// still come. A deletion, a reset, an import or the recovery of a group may have lost it. `SettleWaits` acts on the answers.
 final class WaitReconciler: GroupService {
     /// The pause between two passes through all waiting runs, and the age from which a run is checked.
     private static let passMilliseconds: UInt64 = 10_000
@@ -82,12 +82,32 @@ final class WaitReconciler: GroupService {
                 done(true)
             }
         } completion: { [self] _ in
-            for (command, run) in zip(commands, runs)
-            where attempt.isCurrent && command.changes(run, isRewound: workflows.engine.rewoundIndex > 0) {
+            for (answered, run) in zip(commands, runs) where attempt.isCurrent {
+                let command = ignoringForeignHandlers(in: answered, of: run)
+                guard command.changes(run, isRewound: workflows.engine.rewoundIndex > 0) else { continue }
                 // The next pass finds what is left.
                 workflows.group.propose(.settleWaits(command)) { _ in }
             }
             completion()
+        }
+    }
+
+    /// A handler that is found has the request id, wherever the endpoint leads now. One that is not may run in another cluster.
+    private func ignoringForeignHandlers(in asked: ExecutionCommand.SettleWaits, of run: Execution)
+        -> ExecutionCommand.SettleWaits
+    {
+        var command = asked
+        let foreignIDs = run.operations.open.filter(mayHaveForeignHandler).map(\.scheduledEventID)
+        command.partners.removeAll { [.gone, .unspecified].contains($0.fate) && foreignIDs.contains($0.eventID) }
+        return command
+    }
+
+    private func mayHaveForeignHandler(_ operation: PendingOperation) -> Bool {
+        switch workflows.engine.endpoints[id: operation.scheduled.endpointID]?.spec?.target?.variant {
+        case .worker(let worker): worker.namespace != handler(of: operation)?.namespace
+        case .external: true
+        // After a loss, the endpoint may have vanished together with its handler.
+        case nil: workflows.engine.rewoundIndex == 0 && workflows.group.membership.expelledNodeIDs.isEmpty
         }
     }
 
@@ -97,12 +117,6 @@ final class WaitReconciler: GroupService {
             case let token = JSONReader(json[...], depthMax: 4),
             let namespace = token.member("ns"), let id = token.member("wid")
         else { return nil }
-        if let target = workflows.engine.endpoints[id: operation.scheduled.endpointID]?.spec?.target?.variant {
-            guard case .worker(let worker) = target, worker.namespace == namespace else { return nil }
-        } else if workflows.engine.rewoundIndex == 0, workflows.group.membership.expelledNodeIDs.isEmpty {
-            // Nothing was lost, and the deleted endpoint may have led to another cluster.
-            return nil
-        }
         return (
             namespace,
             Partner(eventID: operation.scheduledEventID, workflowID: id, requestID: operation.scheduled.requestID)

@@ -41,7 +41,7 @@ case ${1:-} in
         measure throughput.function_rates "${rows[@]}" ;;
     workers) ## Go and Python workers, and the effects of their settings (12 minutes); ROWS="go python", FORMER=PROGRAM
         measure throughput.workers "${former[@]}" "${rows[@]}" ;;
-    soak) ## MINUTES=30 of full load on one node: do rate, p99 and memory stay the same?
+    soak) ## MINUTES=30 of full load on one node, and 10 beside a new one: do rate, p99 and memory stay the same?
         measure throughput.soak --minutes "${MINUTES:-30}" "${scale[@]}" ;;
     tenants) ## a quiet namespace beside a loud one, and a node under overload (4 minutes); ROWS="neighbour overload"
         measure throughput.tenants "${rows[@]}" ;;

@@ -1,5 +1,7 @@
 """`make bench NAME=soak`: workflows with one activity at full load on one node, with a retention of 2 minutes. Exits with 1 if
-rate, p99 or memory of the last 5 minutes is more than 10 % worse than in minutes 5 to 10."""
+rate, p99 or memory of its last 5 minutes is more than 10 % worse than in a node's minutes 5 to 10.
+
+The speed of a shared machine drifts by more than that. So for rate and p99, the node works for 10 more minutes beside a new one."""
 
 from __future__ import annotations
 
@@ -19,6 +21,10 @@ TOLERANCE = 0.1
 FREE_GIBIBYTES_MIN, RESERVE_GIBIBYTES = 10, 3
 TITLES = {"rate": "workflows/s", "p99": "p99 ms", "memory": "resident MiB"}
 
+Minutes = list[dict[str, float]]
+# For each key of TITLES: minutes 5 to 10 of a node, and the last 5 of the old one.
+Comparison = dict[str, tuple[Minutes, Minutes]]
+
 
 def measure_minute(generator: pathlib.Path, node: Node, seconds: float) -> dict[str, float]:
     """Each minute has a new load generator, so its own cost cannot grow. The memory is the mean of a sample every second."""
@@ -31,17 +37,30 @@ def measure_minute(generator: pathlib.Path, node: Node, seconds: float) -> dict[
     return loading.result() | {"memory": statistics.mean(samples)}
 
 
-def soak(folder: pathlib.Path, minute_count: int, scale: float) -> list[dict[str, float]]:
-    require_disk(folder, FREE_GIBIBYTES_MIN)
-    generator, minutes = build_load(folder), []
-    with Node(PROGRAMS / "raftoral", folder / "node", "--bootstrap", "--min-retention", "1s") as node:
+def measure_nodes(generator: pathlib.Path, nodes: list[Node], minute_count: int, scale: float) -> list[Minutes]:
+    """All nodes get their loads at the same time."""
+    found: list[Minutes] = [[] for _ in nodes]
+    for node in nodes:
         node.command("namespace", "update", "default", "--retention", f"{round(120 * scale)}s", "--yes")
-        for number in range(1, minute_count + 1):
-            minutes.append(measure_minute(generator, node, 60 * scale))
-            figures = [f"{minutes[-1][key]:8,.1f} {title}" for key, title in TITLES.items()]
-            print(f"minute {number:3}", *figures, f"{node.byte_count() / 2**20:7,.0f} MiB of disk", sep="  ", flush=True)
-            require_disk(folder, RESERVE_GIBIBYTES)
-    return minutes
+    for number in range(1, minute_count + 1):
+        with ThreadPoolExecutor(len(nodes)) as pool:
+            measured = list(pool.map(lambda node: measure_minute(generator, node, 60 * scale), nodes))
+        for node, minutes, minute in zip(nodes, found, measured):
+            minutes.append(minute)
+            figures = [f"{minute[key]:8,.1f} {title}" for key, title in TITLES.items()]
+            print(node.data.name, f"minute {number:3}", *figures, f"{node.byte_count() / 2**20:7,.0f} MiB of disk", sep="  ", flush=True)
+        require_disk(nodes[0].data, RESERVE_GIBIBYTES)
+    return found
+
+
+def soak(folder: pathlib.Path, minute_count: int, scale: float) -> Comparison:
+    require_disk(folder, FREE_GIBIBYTES_MIN)
+    generator, flags = build_load(folder), ("--bootstrap", "--min-retention", "1s")
+    with Node(PROGRAMS / "raftoral", folder / "old", *flags) as old:
+        [alone] = measure_nodes(generator, [old], minute_count, scale)
+        with Node(PROGRAMS / "raftoral", folder / "new", *flags) as new:
+            late, early = measure_nodes(generator, [old, new], 10, scale)
+    return {"rate": (early[5:], late[5:]), "p99": (early[5:], late[5:]), "memory": (alone[5:10], alone[-5:])}
 
 
 def verdict(change: float, key: str) -> str:
@@ -50,11 +69,11 @@ def verdict(change: float, key: str) -> str:
     return "no, better" if (change > 0) == (key == "rate") else "no, worse"
 
 
-def is_steady(minutes: list[dict[str, float]]) -> bool:
+def is_steady(comparison: Comparison) -> bool:
     """Prints the comparison."""
     rows = []
     for key, title in TITLES.items():
-        early, late = (statistics.mean(minute[key] for minute in part) for part in (minutes[5:10], minutes[-5:]))
+        early, late = (statistics.mean(minute[key] for minute in part) for part in comparison[key])
         change = late / early - 1
         rows.append([title, f"{early:,.1f}", f"{late:,.1f}", f"{change:+.1%}", verdict(change, key)])
     table(["mean of", "minutes 5 to 10", "last 5 minutes", "change", f"within {TOLERANCE:.0%}"], rows)
@@ -75,11 +94,11 @@ def main() -> int:
     (ROOT / ".build").mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="soak-", dir=ROOT / ".build") as folder:
         try:
-            minutes = soak(pathlib.Path(folder), arguments.minutes, arguments.scale)
+            comparison = soak(pathlib.Path(folder), arguments.minutes, arguments.scale)
         except (Failed, AssertionError) as error:
             sys.exit(f"the soak has failed: {error}")
     print_circumstances("\nEnd")
-    return not is_steady(minutes)
+    return not is_steady(comparison)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 """`make bench NAME=soak`: workflows with one activity at full load on one node, with a retention of 2 minutes. Exits with 1 if
 rate, p99 or memory of its last 5 minutes is more than 10 % worse than in a node's minutes 5 to 10.
 
-The speed of a shared machine drifts by more than that. So for rate and p99, the node works for 10 more minutes beside a new one."""
+The speed of a shared machine may drift by more than that. So for rate and p99, the node works for 10 more minutes beside a new one."""
 
 from __future__ import annotations
 

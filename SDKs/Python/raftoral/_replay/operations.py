@@ -119,6 +119,8 @@ class Step(Activity):
         attributes = self.describe(commands, self.run.host.lease)
         attributes.request_eager_execution = self.is_eager
         attributes.input.payloads[0].data = self.ticket = _tickets.randbytes(8)
+        if self.compensation and self.compensation.undone:
+            attributes.input.payloads[0].metadata["undoes"] = self.compensation.undone.id.encode()
 
 
 class Child(Operation):

@@ -131,7 +131,6 @@ export class Activity extends Operation {
 export class Step extends Activity {
   ticket: string;
   readonly hasKey: boolean;
-  undone?: StepID;
   isCompensation = false;
 
   constructor(
@@ -140,9 +139,12 @@ export class Step extends Activity {
     name: string,
     public body: StepBody,
     options: StepOptions,
+    readonly undone?: StepID,
   ) {
     const ticket = TICKET_PREFIX + (ticketCount++).toString(36);
-    super(run, id, name, options, { payloads: [TICKET(Buffer.from(ticket))] }, options.lease ?? run.host.app.lease);
+    const payload = TICKET(Buffer.from(ticket));
+    if (undone) payload.metadata = { ...payload.metadata, undoes: Buffer.from(undone.id) };
+    super(run, id, name, options, { payloads: [payload] }, options.lease ?? run.host.app.lease);
     this.ticket = ticket;
     this.hasKey = hasKey;
   }

@@ -66,7 +66,7 @@ export class Saga extends Scope {
     // `Promise.all` leaves the other branches running, and none of them may act after its compensation.
     await this.stop();
     for (const { id, name, body, options, undone } of [...this.compensations].sort((one, other) => other.serial - one.serial)) {
-      const step = Object.assign(new Step(this.run, id, name, body, options), { undone, isCompensation: true });
+      const step = Object.assign(new Step(this.run, id, name, body, options, undone), { isCompensation: true });
       await step.promise.catch((error: Failed) => failures.set(`${step.id}: ${error.type}: ${error.message}`, error));
     }
     if (failures.size) {

@@ -33,6 +33,7 @@ class Trial:
 
     def __init__(self, client, repairs, seed, sdk):
         self.client, self.repairs, self.name = client, repairs, f"seed-{seed}"
+        self.sdk = sdk
         self.random = random.Random(seed)
         self.generator = flows.Generator(self.random)
         self.program = self.generator.sequence(2)
@@ -91,6 +92,13 @@ class Trial:
         expected = await self.start(f"{self.name}-well")
         self.choose_failures()
         await self.fail()
+        if self.sdk == "functions":
+            plan = await self.plan(allows_repeats=True)
+            compensations = {name for name, *_ in self.ledger.attempts if name.startswith("saga")}
+            assert compensations & listed(plan, "forgotten") <= listed(plan, "compensated") <= compensations, plan
+            if listed(plan, "compensated"):
+                assert plan.obstacle and not plan.needs_repeats, plan
+                return "refused: a saga has compensated"
         outcome, options = await self.choose_options()
         plan = await self.plan(**options)
         if options and "SDKs replay them in the wrong order" in plan.obstacle:

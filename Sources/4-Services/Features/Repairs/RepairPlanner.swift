@@ -74,9 +74,11 @@ struct RepairPlanner {
             }
         } catch {
             if let error = error as? StorageError { throw error }
-            repair.plan.obstacle = (error as? RepairObstacle)?.text ?? "The run cannot be read: \(error)."
+            repair.plan.refuse((error as? RepairObstacle)?.text ?? "The run cannot be read: \(error).")
         }
-        if level == 0, repair.plan.obstacle.isEmpty { repair.plan.decide(allowsRepeats: options.allowsRepeats) }
+        if level == 0, eventID == 0, repair.plan.obstacle.isEmpty {
+            repair.plan.decide(allowsRepeats: options.allowsRepeats)
+        }
         if level == 0, repair.resets.contains(where: { $0.repair?.dueMilliseconds ?? 0 > options.consentMilliseconds })
         {
             repair.plan.obstacle = "A timer has become due since the job was started. Preview the repair again."
@@ -137,6 +139,7 @@ struct RepairPlanner {
             plan.add(warnings: ["The workflow has newer runs. Their steps are not listed, and may run again, too."])
         }
         plan = RunDifference(run, RunSteps(of: whole), point, options, at: milliseconds, adding: plan).plan
+        if let notice = plan.compensationNotice { plan.warnings.insert(notice, at: 0) }
         (plan.summary, plan.eventID) = (point.summary, eventID)
         plan.close()
     }

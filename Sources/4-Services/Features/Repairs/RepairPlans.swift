@@ -3,12 +3,13 @@ import RaftoralMessages
 
 /// What a repair or a reset does to a step, a timer or a message. Previews show the effects in this order.
 enum RepairEffect: String, CaseIterable {
-    case retried, forgotten, revived, due, lost, staysFailed, keptAfterFailure
+    case retried, compensated, forgotten, revived, due, lost, staysFailed, keptAfterFailure
     case startsAgain, keepsDeadline, arrivesAgain, answeredAgain
 
     var title: String {
         switch self {
         case .retried: "Runs again"
+        case .compensated: "Has compensated for an earlier step"
         case .forgotten: "Is not undone, and may run again"
         case .revived: "Continues"
         case .due: "Is due, and fires at once"
@@ -89,8 +90,27 @@ extension RepairPlan {
         repeatedSteps = items(.retried) + items(.forgotten)
     }
 
-    /// Refuses the plan for its risks, unless the operator has consented.
+    /// No consent removes this obstacle.
+    mutating func refuse(_ reason: String) {
+        obstacle = reason
+        needsRepeats = false
+    }
+
+    /// Nil unless the saga of a durable function has compensated, in the run or in a child.
+    var compensationNotice: String? {
+        items(.compensated).first.map {
+            "A saga has compensated with the \($0.kind) \($0.name). The new run would count undone steps as done, "
+                + "or repeat them with keys that may be blocked."
+        }
+    }
+
+    /// Refuses a repair for its risks, unless the operator has consented. That a saga has compensated is no risk, but certain.
     mutating func decide(allowsRepeats: Bool) {
+        if let compensationNotice {
+            return refuse(
+                "\(compensationNotice) Begin anew with the workflow, or with its topmost parent: "
+                    + "'raftoral workflow start --like ID --id-reuse allow-duplicate-failed-only'.")
+        }
         guard !risks.isEmpty else { return }
         guard !allowsRepeats else {
             warnings = risks + warnings

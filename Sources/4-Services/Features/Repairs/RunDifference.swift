@@ -50,15 +50,16 @@ struct RunDifference {
 
     // MARK: - Steps
 
-    /// Comes first, because a refusal shows only the first risks.
+    /// Lists the compensations that the new run could pass by. A retry of compensations alone continues to compensate.
     private mutating func checkCompensations(_ steps: RunSteps) {
-        guard let first = steps.all.first(where: { $0.isCompensation && point.drops($0) }), point.reason == .failure,
-            point.retried.isEmpty || point.retried.contains(where: { steps[$0]?.isCompensation == false })
-        else { return }
-        add(
-            risk:
-                "A saga has compensated with the \(first.title). The new run would count undone steps as done, and retry with keys that may be blocked. "
-                + "To begin anew, use 'raftoral workflow start --like ID --id-reuse allow-duplicate-failed-only'.")
+        guard point.retried.isEmpty || point.retried.contains(where: { steps[$0]?.isCompensation == false }) else {
+            return
+        }
+        // The error with which the code has ended is then the one that began the compensations, so its fix cannot replay them.
+        let lastNewsIDs = point.isOfCode ? steps.timeline.tasks.last?.newsIDs ?? [] : []
+        for step in steps.all where step.isCompensation && (point.drops(step) || lastNewsIDs.contains(step.endID)) {
+            plan.add(.compensated, step)
+        }
     }
 
     /// The new run does not have the event that began the step.

@@ -224,6 +224,22 @@ app.function("outage", (ctx) => {
   return ctx.saga((undo) => undo("refund", call("refund")) ?? ctx.step("ship", call("ship")));
 });
 
+const checkout = app.function("checkout", async (ctx, kind) => {
+  if (kind === "parent") return ctx.child(checkout.options({ id: `${ctx.id}-child`, reuse: true }), "plain");
+  await ctx.now();
+  if (kind === "deposit") await ctx.step("pay", pay("deposit"));
+  if (kind === "sends") await ctx.send(`${ctx.id}-peer`, "sold");
+  if (kind === "detaches") await ctx.startChild(checkout, "sleeps");
+  if (kind === "sleeps") await ctx.receive("end");
+  await ctx.saga(async (undo) => {
+    undo("refund", refund("refund"));
+    await ctx.step("charge", pay("charge"));
+    if (kind === "waits") await ctx.receive("end");
+    if (kind === "invalid" && !OPTIONS.changed) throw new Failed("invalid address");
+    await ctx.step("ship", (OPTIONS.changed ? note : refuse)("ship"));
+  });
+});
+
 const twin = app.function("twin", async (ctx, isFirst) => {
   await ctx.step("pay", pay(isFirst ? "first" : "next"));
   return isFirst && ctx.continueAsNew(false);

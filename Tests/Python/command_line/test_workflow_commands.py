@@ -270,3 +270,15 @@ def test_a_copy_is_refused_after_a_termination_has_interrupted_a_compensation(sh
     parent, _ = compensate_in_a_child(shop, "saga")
     parent.terminate()
     assert "The compensation 'refund' of 'saga-payment' has not completed" in shop("workflow start --like saga", code=1)
+
+
+def test_a_copy_of_a_function_checks_a_bounded_number_of_children(shop):
+    parent = shop.player("family")
+    parent.start()
+    children = [command("start_child_workflow_execution", **shop.player(f"family-{number}").start_request()) for number in range(1_002)]
+    parent.complete(parent.task(), *children, sdk_metadata={"sdk_name": "raftoral-python"})
+    wait_for("all starts", lambda: shop.json("workflow count -q \"WorkflowId STARTS_WITH 'family-'\"")["count"] == 1_002)
+    parent.complete(parent.task())
+    parent.terminate()
+    refusal = shop("workflow start --like family", code=1)
+    assert "Checked the steps of 500 of 1003 workflows" in refusal and "3 unchecked children" in refusal

@@ -354,6 +354,29 @@ async def outage(ctx):
 
 
 @app.function
+async def checkout(ctx, kind):
+    if kind == "parent":
+        return await ctx.child(checkout.options(id=f"{ctx.id}-child", reuse=True), "plain")
+    await ctx.now()
+    if kind == "deposit":
+        await ctx.step(pay, "deposit")
+    if kind == "sends":
+        await ctx.send(f"{ctx.id}-peer", "sold")
+    if kind == "detaches":
+        await ctx.start_child(checkout, "sleeps")
+    if kind == "sleeps":
+        await ctx.receive("end")
+    async with ctx.saga() as undo:
+        undo.options(name="refund")(pay, "refund")
+        await ctx.options(name="charge").step(pay, "charge")
+        if kind == "waits":
+            await ctx.receive("end")
+        if kind == "invalid" and not IS_CHANGED:
+            raise Failed("invalid address")
+        await ctx.options(name="ship").step(note if IS_CHANGED else refuse, "ship")
+
+
+@app.function
 async def grouped(ctx):
     async def branch():
         async with ctx.saga() as undo:

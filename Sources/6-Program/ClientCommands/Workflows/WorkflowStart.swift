@@ -25,6 +25,8 @@ extension WorkflowCommands {
         @Option(help: "Copy the id, type, queue, input and options of this workflow. Other flags override them.")
         var like: String?
         @Option(help: "The run to copy, if not the newest.") var likeRun: String?
+        @Flag(help: "Copy a durable function although steps of it are still in effect, or although it is a child.")
+        var allowRepeats = false
         @Option(help: "Send this signal, and start the workflow only if it is not running.") var signal: String?
         @Option(
             allowsDash: true, help: "An argument of that signal, as JSON. May be repeated.",
@@ -43,6 +45,7 @@ extension WorkflowCommands {
         func validate() throws {
             if type == nil, like == nil { throw UsageError("Missing expected argument '--type <type>'") }
             if likeRun != nil, like == nil { throw UsageError("--like-run needs --like.") }
+            if allowRepeats, like == nil { throw UsageError("--allow-repeats needs --like.") }
             if signal == nil, !signalInput.isEmpty { throw UsageError("--signal-input needs --signal.") }
             if typeVersion != 0, !isPlainSwift {
                 throw UsageError(
@@ -116,7 +119,9 @@ extension WorkflowCommands {
                 throw ClientFailure(
                     "The history of '\(workflow)' has no start event. Give --type and --input instead of --like.")
             }
-            try await client.refuseOwedCompensations(in: run, scope)
+            // A later run may have done what the chosen one has undone.
+            let newest = likeRun == nil ? [] : [Temporal.WorkflowExecution(workflowID: workflow)]
+            try await CopyCheck(client: client, scope: scope, allowsRepeats: allowRepeats).check([run] + newest)
             return request
         }
 

@@ -1,0 +1,91 @@
+"""What an operator can do with a function that has compensated: no command charges twice, or ships unpaid."""
+
+import pytest
+
+from functions.sites import Site, failure, needs_raftoral
+from support.nodes import wait_for
+
+pytestmark = needs_raftoral
+COMPENSATED = "A saga has compensated with the activity refund"
+
+
+@pytest.fixture
+def site(processes, address, language):
+    with Site(processes, address, language, lease=3) as opened:
+        yield opened
+
+
+def refusal(site, *words):
+    code, out, error = site.processes.run(*words, "--address", site.address)
+    assert code == 1, out + error
+    return error
+
+
+def fail_and_fix(site, kind):
+    old = site.worker()
+    site.start("checkout", "sleeps", id=f"{site.queue}-peer")
+    failure(run := site.start("checkout", kind, id=site.queue))
+    old.end()
+    site.worker(changed=True)
+    return run
+
+
+@pytest.mark.parametrize("kind", ["plain", "invalid", "parent"])
+def test_no_consent_repairs_a_refunded_order(site, kind):
+    run = fail_and_fix(site, kind)
+    for flags in [], ["--allow-repeats"], ["--allow-repeats", "--decide-again"]:
+        text = refusal(site, "workflow", "repair", run.id, "--yes", *flags)
+        assert COMPENSATED in text and "--like" in text and "--allow-repeats" not in text
+    refusal(site, "batch", "start", "repair", "-q", f"TaskQueue = '{site.queue}'", "--reason", "fixed", "--allow-repeats", "--yes", "--wait")
+    assert site.effects() == ["charge", "refund"]
+    site.command("workflow", "start", "--like", run.id, "--wait")
+    assert site.effects() == ["charge", "refund", "charge", "ship"]
+
+
+def test_no_consent_repairs_a_refunded_order_that_no_longer_replays(site):
+    run = fail_and_fix(site, "invalid")
+    assert COMPENSATED in site.command("workflow", "reset", run.id, "--to", "first-task", "--dry-run")
+    site.command("workflow", "reset", run.id, "--to", "last-task", "--yes")
+    wait_for("the stall", lambda: "no longer replays" in site.command("workflow", "describe", run.id))
+    assert COMPENSATED in refusal(site, "workflow", "repair", run.id, "--allow-repeats", "--yes")
+    assert site.effects() == ["charge", "refund"]
+
+
+@pytest.mark.parametrize(("kind", "step"), [("deposit", "step pay"), ("sends", "signal sold"), ("detaches", "child checkout")])
+def test_a_copy_needs_consent_for_a_step_that_was_not_undone(site, kind, step):
+    run = fail_and_fix(site, kind)
+    before = site.effects()
+    assert f"would run again with new keys: {step}." in refusal(site, "workflow", "start", "--like", run.id)
+    assert site.effects() == before
+    site.command("workflow", "start", "--like", run.id, "--allow-repeats", "--wait")
+    assert site.effects()[-2:] == ["charge", "ship"]
+
+
+def test_a_copy_of_a_terminated_saga_needs_consent(site):
+    site.worker()
+    run = site.start("checkout", "waits")
+    site.await_effect("charge")
+    site.command("workflow", "terminate", run.id, "--reason", "test")
+    assert "step charge" in refusal(site, "workflow", "start", "--like", run.id)
+
+
+def test_a_second_copy_needs_consent_under_any_id(site):
+    run = fail_and_fix(site, "plain")
+    site.command("workflow", "start", "--like", run.id, "--wait")
+    for flags in [], ["--id", f"{run.id}-2"], ["--like-run", run._run_id]:
+        assert "step charge, step ship" in refusal(site, "workflow", "start", "--like", run.id, *flags)
+    assert site.effects().count("ship") == 1
+
+
+def test_a_copy_of_a_child_needs_consent(site):
+    run = fail_and_fix(site, "parent")
+    assert f"is a child of '{run.id}'" in refusal(site, "workflow", "start", "--like", f"{run.id}-child")
+    site.command("workflow", "start", "--like", f"{run.id}-child", "--allow-repeats", "--wait")
+    assert "child checkout" in refusal(site, "workflow", "start", "--like", run.id)
+    assert site.effects().count("ship") == 1
+
+
+def test_a_refusal_offers_no_consent_that_would_not_help(site):
+    run = fail_and_fix(site, "plain")
+    text = refusal(site, "workflow", "repair", run.id, "--step", "misspelt", "--yes")
+    assert "no failed or unfinished step 'misspelt'" in text and "--allow-repeats" not in text

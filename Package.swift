@@ -242,6 +242,11 @@ if let module = Context.environment["RAFTORAL_QUICK"] {
     }
     package.targets.removeAll { !needed.contains($0.name) }
     package.products = []
+    // SwiftPM fetches a package that no target names, even if all traits are disabled.
+    package.dependencies = []
+    for target in package.targets {
+        target.dependencies.removeAll { if case .productItem = $0 { true } else { false } }
+    }
 }
 
 // `make test` only: a release build with assertions, whose tests and programs are not optimized. The simulator and the

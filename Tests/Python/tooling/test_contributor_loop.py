@@ -1,5 +1,6 @@
 """The scripts behind `make test` and `make quick` report every failure, and tests that run beside each other share no port."""
 
+import json
 import re
 import subprocess
 import sys
@@ -75,6 +76,13 @@ def test_make_quick_names_the_modules_when_it_gets_none_of_them(program, words, 
     done = make(program, "quick", *words)
     assert done.returncode != 0 and problem in done.stderr
     assert {"Engine", "Raft"} <= set(done.stderr.split())
+
+
+@pytest.mark.parametrize("module", ["Base", "Raftoral"])
+def test_make_quick_needs_no_swift_package(tmp_path, module):
+    done = run("env", f"RAFTORAL_QUICK={module}", "swift", "package", "--disable-default-traits", "--scratch-path", tmp_path, "dump-package")
+    assert done.returncode == 0, done.stderr
+    assert json.loads(done.stdout)["dependencies"] == []
 
 
 def test_another_process_does_not_get_a_port_that_was_given_out():

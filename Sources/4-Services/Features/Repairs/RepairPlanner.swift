@@ -155,9 +155,16 @@ struct RepairPlanner {
                 "The workflow has a newer run, whose steps a retry of this run would repeat. Use the newest run.")
         }
         let own = level == 0 ? options : options.forChildren
+        if level > 0, run.state.status == .canceled {
+            // It cannot be repaired, but its parent may start it again.
+            for step in RunSteps(of: try read(run)).all where step.isCompensation {
+                repair.plan.add(.compensated, step)
+            }
+        }
         let found = try examine(run, own)
         var (point, steps) = (found.point, found.steps)
         if !run.isRunning { try addChildren(of: run, steps, &point, own, to: &repair, level: level) }
+        try addCompensations(ofChildrenIn: steps.all.filter(point.drops), to: &repair.plan, level: level)
         let difference = RunDifference(run, steps, point, own, at: milliseconds, adding: repair.plan)
         repair.plan = difference.plan
         repair.plan.close()
@@ -290,6 +297,17 @@ struct RepairPlanner {
                 if !step.hasEnded { repair.plan.add(.staysFailed, step) }
                 repair.plan.add(warnings: ["The \(step.title) cannot be retried, and keeps its outcome."])
             }
+        }
+    }
+
+    /// A child of a function that starts again has its old keys, so its undone steps would not act.
+    private mutating func addCompensations(ofChildrenIn dropped: [RunStep], to plan: inout RepairPlan, level: Int)
+        throws
+    {
+        for step in dropped where step.inheritsKeys && step.outcome != .completed {
+            guard let child = step.child, let own = try self.plan(child: child, level: level + 1) else { continue }
+            guard !isTooLarge else { throw RepairObstacle("In \(step.title): \(own.plan.obstacle)") }
+            for item in own.plan.items(.compensated) { plan.add(.compensated, item) }
         }
     }
 

@@ -107,9 +107,12 @@ extension RepairPlan {
     /// Refuses a repair for its risks, unless the operator has consented. That a saga has compensated is no risk, but certain.
     mutating func decide(allowsRepeats: Bool) {
         if let compensationNotice {
-            return refuse(
-                "\(compensationNotice) Begin anew with the workflow, or with its topmost parent: "
-                    + "'raftoral workflow start --like ID --id-reuse allow-duplicate-failed-only'.")
+            let advice =
+                items(.compensated).contains { $0.outcome == RunStep.Outcome.unfinished.rawValue }
+                ? "Deploy the former code, so that the saga can finish. If the run has ended, then reset it with --to last-task."
+                : "Begin anew with the workflow, or with its topmost parent: "
+                    + "'raftoral workflow start --like ID --id-reuse allow-duplicate-failed-only'."
+            return refuse("\(compensationNotice) \(advice)")
         }
         guard !risks.isEmpty else { return }
         guard !allowsRepeats else {

@@ -69,6 +69,12 @@ struct RunDifference {
                 "The \(step.title) may still be running, and the new run does not take it over. Terminate it first."
             ])
         }
+        if step.child != nil, step.inheritsKeys {
+            add(
+                risk:
+                    "The \(step.title) would keep its keys. If a saga in it has compensated, the undone steps would count as done."
+            )
+        }
         guard point.reason != .choice else { return plan.add(.retried, step) }
         if point.retried.contains(step.eventID) { return compare(restarted: step) }
         plan.add(.forgotten, step)

@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
 import RaftoralModel
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 /// Something that a workflow has done to the world outside it.
@@ -39,6 +40,8 @@ struct RunStep {
     /// The first run of a child that has started.
     var child: Temporal.WorkflowExecution?
     var isSwiftChild = false
+    /// The parent is a durable function, so a new start of this child gets the same idempotency keys.
+    var inheritsKeys = false
     /// By which the handler of a Nexus operation reports its result.
     var requestID = ""
     /// The end of its parent asks this child to cancel itself.
@@ -135,6 +138,8 @@ struct RunSteps {
             add(.child, step.workflowType.name, step.workflowID, id)
             change(id) {
                 $0.isSwiftChild = step.taskQueue?.name == Execution.functionQueue
+                // Field 1 of `Header` is a map, whose entries have their key in field 1.
+                $0.inheritsKeys = NumberedFields(step.header[...]).parts(1).contains { $0.text(1) == "raftoral-keys" }
                 $0.isCancelledByEnd = step.parentClosePolicy == .requestCancel
             }
         case .nexusOperationScheduledEventAttributes(let step):

@@ -226,16 +226,23 @@ app.function("outage", (ctx) => {
 
 const checkout = app.function("checkout", async (ctx, kind) => {
   if (kind === "parent") return ctx.child(checkout.options({ id: `${ctx.id}-child`, reuse: true }), "plain");
+  if (kind === "outlives") {
+    if (OPTIONS.changed) await ctx.step("note", note("added"));
+    await ctx.child(checkout.options({ id: `${ctx.id}-child`, reuse: true }), "plain").catch(() => {});
+    await ctx.step("handle", note("handled"));
+    return ctx.receive("end");
+  }
+  if (kind === "continues") return ctx.continueAsNew("plain");
   await ctx.now();
-  if (kind === "deposit") await ctx.step("pay", pay("deposit"));
+  if (kind === "deposit" || (kind === "forgets" && !OPTIONS.changed)) await ctx.step("pay", pay("deposit"));
   if (kind === "sends") await ctx.send(`${ctx.id}-peer`, "sold");
   if (kind === "detaches") await ctx.startChild(checkout, "sleeps");
   if (kind === "sleeps") await ctx.receive("end");
   await ctx.saga(async (undo) => {
-    undo("refund", refund("refund"));
+    undo("refund", (kind === "holds" ? hold : refund)("refund"));
     await ctx.step("charge", pay("charge"));
     if (kind === "waits") await ctx.receive("end");
-    if (kind === "invalid" && !OPTIONS.changed) throw new Failed("invalid address");
+    if (kind === "forgets" || (["invalid", "holds"].includes(kind) && !OPTIONS.changed)) throw new Failed("invalid");
     await ctx.step("ship", (OPTIONS.changed ? note : refuse)("ship"));
   });
 });

@@ -281,4 +281,4 @@ def test_a_copy_of_a_function_checks_a_bounded_number_of_children(shop):
     parent.complete(parent.task())
     parent.terminate()
     refusal = shop("workflow start --like family", code=1)
-    assert "Checked the steps of 500 of 1003 workflows" in refusal and "3 unchecked children" in refusal
+    assert "Checking history 500" in refusal and "3 unchecked children" in refusal

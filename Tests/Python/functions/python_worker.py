@@ -357,8 +357,20 @@ async def outage(ctx):
 async def checkout(ctx, kind):
     if kind == "parent":
         return await ctx.child(checkout.options(id=f"{ctx.id}-child", reuse=True), "plain")
+    if kind in ("outlives", "cancels"):
+        if IS_CHANGED:
+            await ctx.step(note, "added")
+        child = asyncio.ensure_future(ctx.child(checkout.options(id=f"{ctx.id}-child", reuse=True), "waits" if kind == "cancels" else "plain"))
+        if kind == "cancels":
+            await ctx.receive("cancel")
+            child.cancel()
+        await asyncio.gather(child, return_exceptions=True)
+        await ctx.step(note, "handled")
+        return await ctx.receive("end")
+    if kind == "continues":
+        ctx.continue_as_new("plain")
     await ctx.now()
-    if kind == "deposit":
+    if kind == "deposit" or kind == "forgets" and not IS_CHANGED:
         await ctx.step(pay, "deposit")
     if kind == "sends":
         await ctx.send(f"{ctx.id}-peer", "sold")
@@ -367,11 +379,11 @@ async def checkout(ctx, kind):
     if kind == "sleeps":
         await ctx.receive("end")
     async with ctx.saga() as undo:
-        undo.options(name="refund")(pay, "refund")
+        undo.options(name="refund")(hold if kind == "holds" else pay, "refund")
         await ctx.options(name="charge").step(pay, "charge")
         if kind == "waits":
             await ctx.receive("end")
-        if kind == "invalid" and not IS_CHANGED:
+        if kind == "forgets" or kind in ("invalid", "holds") and not IS_CHANGED:
             raise Failed("invalid address")
         await ctx.options(name="ship").step(note if IS_CHANGED else refuse, "ship")
 

@@ -51,11 +51,45 @@ def test_no_consent_repairs_a_refunded_order_that_no_longer_replays(site):
     assert site.effects() == ["charge", "refund"]
 
 
+@pytest.mark.parametrize("kind", ["outlives", "cancels"])
+def test_no_consent_starts_a_refunded_child_again_with_its_keys(site, kind):
+    if kind == "cancels" and site.language != "python":
+        pytest.skip("only the worker in Python has this")
+    old = site.worker()
+    run = site.start("checkout", kind)
+    site.await_effect("charge")
+    run.signal("cancel")
+    site.await_effect("handled")
+    old.end()
+    site.worker(changed=True)
+    run.signal("end")
+    site.stall(run)
+    assert COMPENSATED in refusal(site, "workflow", "repair", run.id, "--allow-repeats", "--yes")
+
+
+def test_a_refusal_says_how_a_stalled_compensation_can_end(site):
+    old = site.worker(grace=0)
+    run = site.start("checkout", "holds")
+    site.await_effect("refund begins")
+    old.end()
+    new = site.worker(changed=True)
+    run.signal("end")
+    site.stall(run)
+    site.command("workflow", "terminate", run.id, "--reason", "test")
+    assert "former code" in (text := refusal(site, "workflow", "repair", run.id, "--yes")) and "--to last-task" in text
+    new.end()
+    site.open_gate("refund")
+    site.worker()
+    site.command("workflow", "reset", run.id, "--to", "last-task", "--yes")
+    site.await_effect("refund ends")
+
+
 @pytest.mark.parametrize(("kind", "step"), [("deposit", "step pay"), ("sends", "signal sold"), ("detaches", "child checkout")])
 def test_a_copy_needs_consent_for_a_step_that_was_not_undone(site, kind, step):
     run = fail_and_fix(site, kind)
     before = site.effects()
-    assert f"would run again with new keys: {step}." in refusal(site, "workflow", "start", "--like", run.id)
+    text = refusal(site, "workflow", "start", "--like", run.id)
+    assert f"would run again with new keys: {step}." in text and "charge (by refund)" in text and "repair" not in text
     assert site.effects() == before
     site.command("workflow", "start", "--like", run.id, "--allow-repeats", "--wait")
     assert site.effects()[-2:] == ["charge", "ship"]
@@ -66,7 +100,21 @@ def test_a_copy_of_a_terminated_saga_needs_consent(site):
     run = site.start("checkout", "waits")
     site.await_effect("charge")
     site.command("workflow", "terminate", run.id, "--reason", "test")
-    assert "step charge" in refusal(site, "workflow", "start", "--like", run.id)
+    text = refusal(site, "workflow", "start", "--like", run.id)
+    assert "step charge" in text and "repair" in text
+
+
+def test_a_copy_of_a_continued_saga_needs_consent(site):
+    run = fail_and_fix(site, "continues")
+    assert "continues an earlier run" in refusal(site, "workflow", "start", "--like", run.id)
+
+
+def test_a_copy_counts_the_steps_that_a_reset_has_forgotten(site):
+    run = fail_and_fix(site, "forgets")
+    for _ in range(2):
+        site.command("workflow", "reset", run.id, "--to", "first-task", "--yes")
+        refusal(site, "workflow", "result", run.id)
+        assert "new keys: step pay." in refusal(site, "workflow", "start", "--like", run.id)
 
 
 def test_a_second_copy_needs_consent_under_any_id(site):

@@ -2,14 +2,14 @@ import RaftoralBase
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 
-/// Refuses a new start of a durable function that would repeat an effect: its steps get new idempotency keys.
+/// Refuses a new start of a durable function that would repeat an effect, or rely on one that is undone. Its steps get new keys.
 ///
 /// Other workflows pass. Their histories do not say what is undone, and release 0.4.0 copied them without a question.
 struct CopyCheck {
-    /// Workflows whose histories `workflow start --like` reads. A function with more failed descendants needs `--allow-repeats`.
-    static let checkedWorkflowCountMax = 1_000
+    /// Histories that `workflow start --like` reads. A function with more failed descendants and resets needs `--allow-repeats`.
+    static let checkedHistoryCountMax = 1_000
     private static let historiesPerProgressLine = 500
-    private static let namesPerRefusal = 10
+    private static let namesPerList = 10
 
     private struct Member {
         let run: Temporal.WorkflowExecution
@@ -17,47 +17,72 @@ struct CopyCheck {
         var title: String?
     }
 
-    let client: ClusterClient
-    let scope: NamespaceOption
-    let allowsRepeats: Bool
+    private let client: ClusterClient
+    private let scope: NamespaceOption
+    private let allowsRepeats: Bool
+    private var readCount = 0
+    private var repeated: Set<String> = []
+    private var undone: Set<String> = []
+    private var hasFunction = false
+    private var hasCompensated = false
 
-    /// Of a child the newest run counts, which may be a repair.
-    /// - Parameter runs: of one workflow.
-    func check(_ runs: [Temporal.WorkflowExecution]) async throws(ClientFailure) {
-        var (members, seen) = (runs.map { Member(run: $0) }, Set(runs.map(\.workflowID)))
-        var repeated: Set<String> = []
-        var (readCount, hasFunction) = (0, false)
-        while readCount < min(members.count, Self.checkedWorkflowCountMax) {
-            let member = members[readCount]
-            let steps = try await read(member.run)
-            try checkCompensations(steps, of: member.run.workflowID)
-            if readCount < runs.count { try checkParent(steps, of: member.run.workflowID) }
-            let counts = steps.isFunction || member.title != nil
-            hasFunction = hasFunction || counts
-            if let title = member.title, !steps.isWholeFailure {
-                repeated.insert(title)
-            } else if counts {
-                repeated.formUnion(steps.titles.values)
-            }
-            for (_, child) in steps.children.sorted(by: { $0.key < $1.key }) {
-                let title = counts ? "child \(child.type)" : nil
-                if child.hasCompleted {
-                    if let title { repeated.insert(title) }
-                } else if seen.insert(child.workflowID).inserted {
-                    members.append(Member(run: .init(workflowID: child.workflowID), title: title))
-                }
-            }
-            readCount += 1
-            if readCount.isMultiple(of: Self.historiesPerProgressLine) {
-                Console.error("Checked the steps of \(readCount) of \(members.count) workflows…")
-            }
-        }
-        if hasFunction, readCount < members.count { repeated.insert("\(members.count - readCount) unchecked children") }
-        try check(repeated: repeated.sorted())
+    init(_ client: ClusterClient, _ scope: NamespaceOption, allowsRepeats: Bool) {
+        self.client = client
+        self.scope = scope
+        self.allowsRepeats = allowsRepeats
     }
 
+    /// Of a child the newest run counts, which may be a repair.
+    /// - Parameter runs: of one workflow, and the copied one first.
+    mutating func check(_ runs: [Temporal.WorkflowExecution]) async throws(ClientFailure) {
+        var (members, seen) = (runs.map { Member(run: $0) }, Set(runs.map(\.workflowID)))
+        var (index, copied) = (0, StepsInEffect())
+        while index < members.count, readCount < Self.checkedHistoryCountMax {
+            let steps = try await readWithBases(members[index])
+            try checkCompensations(steps, of: members[index].run.workflowID)
+            if index == 0 { copied = steps }
+            members += add(steps, of: members[index]).filter { seen.insert($0.run.workflowID).inserted }
+            index += 1
+        }
+        guard hasFunction, !allowsRepeats else { return }
+        if index < members.count { repeated.insert("\(members.count - index) unchecked children") }
+        if copied.isFunction { try checkOrigin(of: copied) }
+        try checkRepeats()
+    }
+
+    /// Returns the children that have not completed.
+    private mutating func add(_ steps: StepsInEffect, of member: Member) -> [Member] {
+        let counts = steps.isFunction || member.title != nil
+        hasFunction = hasFunction || counts
+        hasCompensated = hasCompensated || steps.hasCompensated
+        undone.formUnion(steps.undoneTitles)
+        if let title = member.title, !steps.isWholeFailure {
+            repeated.insert(title)
+        } else if counts {
+            repeated.formUnion(steps.titles)
+        }
+        if counts { repeated.formUnion(steps.children.filter(\.hasCompleted).map { "child \($0.type)" }) }
+        return steps.children.filter { !$0.hasCompleted }.map {
+            Member(run: .init(workflowID: $0.workflowID), title: counts ? "child \($0.type)" : nil)
+        }
+    }
+
+    // MARK: - Reading
+
     /// A deleted run has no steps, and is no whole failure.
-    private func read(_ run: Temporal.WorkflowExecution) async throws(ClientFailure) -> StepsInEffect {
+    private mutating func readWithBases(_ member: Member) async throws(ClientFailure) -> StepsInEffect {
+        var steps = try await read(member.run) ?? StepsInEffect()
+        while let runID = steps.baseRunID {
+            steps.add(base: try await read(.init(workflowID: member.run.workflowID, runID: runID)))
+        }
+        return steps
+    }
+
+    /// Nil: the run is deleted, or beyond the limit.
+    private mutating func read(_ run: Temporal.WorkflowExecution) async throws(ClientFailure) -> StepsInEffect? {
+        guard readCount < Self.checkedHistoryCountMax else { return nil }
+        readCount += 1
+        if readCount.isMultiple(of: Self.historiesPerProgressLine) { Console.error("Checking history \(readCount)…") }
         var steps = StepsInEffect()
         do {
             try await client.readHistory(of: run, in: scope) {
@@ -65,9 +90,12 @@ struct CopyCheck {
             }
         } catch {
             guard error.exit == .notFound else { throw error }
+            return nil
         }
         return steps
     }
+
+    // MARK: - Refusing
 
     private func checkCompensations(_ steps: StepsInEffect, of workflow: String) throws(ClientFailure) {
         guard let step = steps.incompleteCompensations.min(by: { $0.key < $1.key })?.value.name else { return }
@@ -81,20 +109,41 @@ struct CopyCheck {
         .adding("If you have undone the step by hand, give --type and --input instead of --like.")
     }
 
-    private func checkParent(_ steps: StepsInEffect, of workflow: String) throws(ClientFailure) {
-        guard steps.isFunction, !allowsRepeats, let parent = steps.parentID else { return }
+    /// The input of such a run may stand for earlier work, such as the receipt of a charge that has been refunded since.
+    private func checkOrigin(of copied: StepsInEffect) throws(ClientFailure) {
+        if let parent = copied.parentID {
+            throw ClientFailure(
+                "The run is a child of '\(parent)', which may have compensated for it, and would not get its result."
+            )
+            .adding("Start the parent again instead. To run the child alone, add --allow-repeats.")
+        }
+        guard copied.hasPredecessor, hasCompensated else { return }
         throw ClientFailure(
-            "'\(workflow)' is a child of '\(parent)', which may have compensated for it, and would not get its result."
+            "The run continues an earlier run, whose steps its saga may have undone. A copy would count them as done."
         )
-        .adding("Start the parent again instead. To run the child alone, add --allow-repeats.")
+        .adding("To begin with the first run's input, give --type and --input instead of --like.")
+        .adding("If the saga has undone only steps of its own run, add --allow-repeats.")
     }
 
-    private func check(repeated titles: [String]) throws(ClientFailure) {
-        guard !titles.isEmpty, !allowsRepeats else { return }
-        let more = titles.count > Self.namesPerRefusal ? ["others"] : []
-        let list = (titles.prefix(Self.namesPerRefusal) + more).joined(separator: ", ").escapingControls()
-        throw ClientFailure("No compensation has undone these, and they would run again with new keys: \(list).")
-            .adding("A run that was stopped, or has failed without compensating, can be repaired instead.")
-            .adding("If they have no effect, or you have undone them by hand, add --allow-repeats.")
+    private func checkRepeats() throws(ClientFailure) {
+        guard !repeated.isEmpty else { return }
+        var failure = ClientFailure(
+            "No compensation has undone these, and they would run again with new keys: \(Self.list(repeated).escapingControls())."
+        )
+        if !undone.isEmpty {
+            failure = failure.adding(
+                "An undo counts for the step directly after it. Check that these are really undone: \(Self.list(undone))."
+            )
+        }
+        throw failure.adding(
+            hasCompensated
+                ? "To keep their effects, start a function that does only the remaining work."
+                : "To keep their effects, repair a run that has failed or was stopped."
+        )
+        .adding("If they have no effect, or you have undone them by hand, add --allow-repeats.")
+    }
+
+    private static func list(_ titles: Set<String>) -> String {
+        (titles.sorted().prefix(namesPerList) + (titles.count > namesPerList ? ["others"] : [])).joined(separator: ", ")
     }
 }

@@ -16,23 +16,64 @@ struct StepsInEffect {
         var hasCompleted = false
     }
 
+    private struct Step {
+        let kind: String
+        let name: String
+        /// Its key follows from this. A signal has none.
+        var id: String?
+        /// An attempt that has timed out or was cancelled may have acted, so only a failure counts.
+        var hasFailed = false
+    }
+
     /// The field of `WorkflowTaskCompletedMetadata`, which a node only passes on.
     private static let sdkNameField: UInt64 = 3
     /// The step of `ctx.now()`, which has no effect.
     private static let clockStep = "now"
 
-    /// All that began and did not fail, by its first event. An attempt that has timed out or was cancelled may have acted.
-    private(set) var titles: [Int64: String] = [:]
+    /// By their first events.
     private(set) var incompleteCompensations: [Int64: Compensation] = [:]
-    private(set) var children: [Int64: Child] = [:]
     private(set) var parentID: String?
+    /// The run of which a reset or a repair has made this one.
+    private(set) var baseRunID: String?
     private(set) var isFunction = false
-    private var hasPredecessor = false
+    private(set) var hasCompensated = false
+    /// It was continued as new.
+    private(set) var hasPredecessor = false
     private var hasEndedEarly = false
-    private var eventIDsOfSteps: [String: Int64] = [:]
+    private var steps: [Int64: Step] = [:]
+    private var ownChildren: [Int64: Child] = [:]
+    /// The names of completed compensations, by the ids of their steps.
+    private var undoers: [String: String] = [:]
+    /// Of the runs before resets.
+    private var earlier: (titles: Set<String>, children: [Child]) = ([], [])
 
-    /// The run has ended without a result, and no earlier run has done part of its work. So `titles` has all that remains of it.
+    /// The run has ended without a result, and no predecessor has done part of its work. So `titles` has all that remains of it.
     var isWholeFailure: Bool { hasEndedEarly && !hasPredecessor }
+
+    var titles: Set<String> { earlier.titles.union(titles(without: undoers)) }
+
+    var children: [Child] { ownChildren.sorted { $0.key < $1.key }.map(\.value) + earlier.children }
+
+    var undoneTitles: [String] {
+        steps.values.compactMap { step in step.id.flatMap { undoers[$0] }.map { "\(step.name) (by \($0))" } }
+    }
+
+    private func titles(without undoers: [String: String]) -> [String] {
+        steps.values.filter { !$0.hasFailed && $0.id.flatMap { undoers[$0] } == nil }.map { "\($0.kind) \($0.name)" }
+    }
+
+    /// A reset forgets steps, but does not undo them. It keeps their keys, so a later compensation counts for them.
+    /// - Parameter base: nil if its history is not available.
+    mutating func add(base: StepsInEffect?) {
+        baseRunID = base?.baseRunID
+        guard let base else {
+            earlier.titles.insert("unknown steps before a reset")
+            return
+        }
+        isFunction = isFunction || base.isFunction
+        earlier.titles.formUnion(base.titles(without: undoers.merging(base.undoers) { own, _ in own }))
+        earlier.children += base.children
+    }
 
     mutating func read(_ event: Temporal.HistoryEvent) {
         switch event.attributes {
@@ -43,19 +84,22 @@ struct StepsInEffect {
             if NumberedFields(task.sdkMetadata[...]).text(Self.sdkNameField).hasPrefix("raftoral-") {
                 isFunction = true
             }
+        case .workflowTaskFailedEventAttributes(let task) where task.cause == .resetWorkflow: baseRunID = task.baseRunID
         case .activityTaskScheduledEventAttributes(let step): begin(step, event.eventID)
-        case .activityTaskFailedEventAttributes(let end): titles[end.scheduledEventID] = nil
+        case .activityTaskFailedEventAttributes(let end): steps[end.scheduledEventID]?.hasFailed = true
         case .activityTaskCompletedEventAttributes(let end):
-            let undoneID = incompleteCompensations.removeValue(forKey: end.scheduledEventID)?.undoneID
-            if let eventID = undoneID.flatMap({ eventIDsOfSteps[$0] }) { titles[eventID] = nil }
+            guard let compensation = incompleteCompensations.removeValue(forKey: end.scheduledEventID) else { return }
+            hasCompensated = true
+            if let id = compensation.undoneID { undoers[id] = compensation.name }
         case .signalExternalWorkflowExecutionInitiatedEventAttributes(let signal):
-            titles[event.eventID] = "signal \(signal.signalName)"
-        case .signalExternalWorkflowExecutionFailedEventAttributes(let end): titles[end.initiatedEventID] = nil
+            steps[event.eventID] = Step(kind: "signal", name: signal.signalName)
+        case .signalExternalWorkflowExecutionFailedEventAttributes(let end):
+            steps[end.initiatedEventID]?.hasFailed = true
         case .childWorkflowExecutionStartedEventAttributes(let start):
-            children[start.initiatedEventID] = Child(
+            ownChildren[start.initiatedEventID] = Child(
                 type: start.workflowType?.name ?? "", workflowID: start.workflowExecution?.workflowID ?? "")
         case .childWorkflowExecutionCompletedEventAttributes(let end):
-            children[end.initiatedEventID]?.hasCompleted = true
+            ownChildren[end.initiatedEventID]?.hasCompleted = true
         case .workflowExecutionFailedEventAttributes, .workflowExecutionCanceledEventAttributes,
             .workflowExecutionTimedOutEventAttributes, .workflowExecutionTerminatedEventAttributes:
             hasEndedEarly = true
@@ -70,8 +114,7 @@ struct StepsInEffect {
             incompleteCompensations[eventID] = Compensation(
                 name: name, undoneID: undone.map { String(decoding: $0, as: UTF8.self) })
         } else if name != Self.clockStep {
-            titles[eventID] = "step \(name)"
-            eventIDsOfSteps[step.activityID] = eventID
+            steps[eventID] = Step(kind: "step", name: name, id: step.activityID)
         }
     }
 }

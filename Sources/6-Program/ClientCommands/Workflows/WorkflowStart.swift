@@ -25,7 +25,7 @@ extension WorkflowCommands {
         @Option(help: "Copy the id, type, queue, input and options of this workflow. Other flags override them.")
         var like: String?
         @Option(help: "The run to copy, if not the newest.") var likeRun: String?
-        @Flag(help: "Copy a durable function although steps of it are still in effect, or although it is a child.")
+        @Flag(help: "Copy a durable function in spite of the risks that its refusal names.")
         var allowRepeats = false
         @Option(help: "Send this signal, and start the workflow only if it is not running.") var signal: String?
         @Option(
@@ -121,7 +121,8 @@ extension WorkflowCommands {
             }
             // A later run may have done what the chosen one has undone.
             let newest = likeRun == nil ? [] : [Temporal.WorkflowExecution(workflowID: workflow)]
-            try await CopyCheck(client: client, scope: scope, allowsRepeats: allowRepeats).check([run] + newest)
+            var check = CopyCheck(client, scope, allowsRepeats: allowRepeats)
+            try await check.check([run] + newest)
             return request
         }
 

@@ -34,7 +34,10 @@ struct BatchPlanView: Encodable {
             UInt64(plans.count) < count ? "the first \(plans.count) runs (\(count) match)" : "\(plans.count) runs"
         var lines = ["\(repairableCount) of \(sample) can be retried from the failed step."]
         if repairableCount > 0 { lines += changes.flatMap(\.lines) }
-        let skipped = plans.compactMap { plan in plan.obstacle.map { "Skips \(plan.workflowID): \($0)" } }
+        // Those come first that consent would include.
+        let skipped = (plans.filter(\.needsRepeats) + plans.filter { !$0.needsRepeats }).compactMap { plan in
+            plan.obstacle.map { "Skips \(plan.workflowID): \($0)" }
+        }
         lines += skipped.prefix(5)
         if skipped.count > 5 { lines.append("Skips \(skipped.count - 5) more. --dry-run --output json lists them.") }
         return lines + warnings.map { "▲ \($0)" }

@@ -23,6 +23,11 @@ struct RepairFlags: ArgumentGroup {
     }
 }
 
+extension RepairPlan {
+    /// A saga has undone steps, so no consent allows the repair.
+    var hasCompensated: Bool { changes.contains { $0.effect == "compensated" } }
+}
+
 /// The preview of a repair or a reset.
 struct ResetView: Encodable {
     var workflowID, runUUID, summary: String
@@ -32,10 +37,13 @@ struct ResetView: Encodable {
     var changes: [ChangeView]
     var keptStepCount: UInt64
     var risks, warnings: [String]
+    /// `--allow-repeats` accepts all that stands against the repair.
+    var needsRepeats: Bool
 
     init(_ plan: RepairPlan) {
         (workflowID, runUUID, summary, eventID) = (plan.workflowID, plan.runID, plan.summary, plan.eventID)
         (keptStepCount, risks, warnings) = (plan.keptStepCount, plan.risks, plan.warnings)
+        needsRepeats = plan.needsRepeats
         repeatedSteps = plan.repeatedSteps.map(RepeatedStepView.init)
         // A node of release 0.4.0 lists only the steps.
         let known = [RepairChange(effect: "retried", title: "Runs again", items: plan.repeatedSteps)]

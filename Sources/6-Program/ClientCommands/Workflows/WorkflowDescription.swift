@@ -32,6 +32,9 @@ extension WorkflowCommands {
             if let details { showOptions(details) }
             showValues(answer)
             if summary.status.isEnded { showOutcome(answer, failure) }
+            if let failure, !failure.query.isEmpty, failure.resetRunID.isEmpty {
+                Console.show("  → \(await advice(onFailureOf: run, client))")
+            }
             section(CallView.header, calls.map(\.row))
             if summary.isSwift { return showSteps(answer) }
             section(PendingActivityView.header, activities.map(\.row))
@@ -108,9 +111,13 @@ extension WorkflowCommands {
             )
             guard let failure else { return }
             if !failure.step.isEmpty { Console.show("  \(failure.summary)") }
-            if !failure.query.isEmpty, failure.resetRunID.isEmpty {
-                Console.show("  → Fix the cause, then retry from the failed step: \(target.command("repair"))")
-            }
+        }
+
+        /// A repair refuses a saga that has compensated, and says what to do instead.
+        private func advice(onFailureOf run: Temporal.WorkflowExecution, _ client: ClusterClient) async -> String {
+            let request = PlanRepairRequest(namespace: target.namespace, workflowID: target.id, run: run.runID)
+            if let plan = try? await client.call(request), plan.hasCompensated { return plan.obstacle }
+            return "Fix the cause, then retry from the failed step: \(target.command("repair"))"
         }
 
         private func showSteps(_ answer: DescribeWorkflowResponse) {

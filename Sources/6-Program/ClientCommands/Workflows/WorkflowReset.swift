@@ -109,7 +109,7 @@ extension WorkflowCommands {
 
         private func refusal(_ plan: RepairPlan) -> ClientFailure {
             let failure = ClientFailure(plan.obstacle)
-            guard isRepair, !plan.changes.contains(where: { $0.effect == "compensated" }) else { return failure }
+            guard isRepair, !plan.hasCompensated else { return failure }
             if plan.needsRepeats, !repair.allowRepeats {
                 let advice = failure.adding("To accept all of that, add --allow-repeats.")
                 guard repair.step.isEmpty, plan.changes.contains(where: { $0.effect == "forgotten" }) else {

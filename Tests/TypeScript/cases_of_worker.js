@@ -232,6 +232,7 @@ const checkout = app.function("checkout", async (ctx, kind) => {
     await ctx.step("handle", note("handled"));
     return ctx.receive("end");
   }
+  if (kind === "ships") return ctx.step("ship", refuse("ship"));
   if (kind === "continues") return ctx.continueAsNew("plain");
   await ctx.now();
   if (kind === "deposit" || (kind === "forgets" && !OPTIONS.changed)) await ctx.step("pay", pay("deposit"));
@@ -243,6 +244,8 @@ const checkout = app.function("checkout", async (ctx, kind) => {
     await ctx.step("charge", pay("charge"));
     if (kind === "waits") await ctx.receive("end");
     if (kind === "forgets" || (["invalid", "holds"].includes(kind) && !OPTIONS.changed)) throw new Failed("invalid");
+    if (kind === "pays for child") await ctx.child(checkout, "ships");
+    if (kind === "unanswered" && !OPTIONS.changed) await ctx.step("ship", () => JSON.parse("an ordinary error"), { attempts: 1 });
     await ctx.step("ship", (OPTIONS.changed ? note : refuse)("ship"));
   });
 });

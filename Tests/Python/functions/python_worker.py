@@ -367,6 +367,8 @@ async def checkout(ctx, kind):
         await asyncio.gather(child, return_exceptions=True)
         await ctx.step(note, "handled")
         return await ctx.receive("end")
+    if kind == "ships":
+        return await ctx.step(refuse, "ship")
     if kind == "continues":
         ctx.continue_as_new("plain")
     await ctx.now()
@@ -385,6 +387,10 @@ async def checkout(ctx, kind):
             await ctx.receive("end")
         if kind == "forgets" or kind in ("invalid", "holds") and not IS_CHANGED:
             raise Failed("invalid address")
+        if kind == "pays for child":
+            await ctx.child(checkout, "ships")
+        if kind == "unanswered" and not IS_CHANGED:
+            await ctx.options(name="ship", attempts=1).step(int, "an ordinary error")
         await ctx.options(name="ship").step(note if IS_CHANGED else refuse, "ship")
 
 

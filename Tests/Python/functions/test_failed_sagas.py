@@ -38,7 +38,9 @@ def test_no_consent_repairs_a_refunded_order(site, kind):
         assert COMPENSATED in text and "--like" in text and "--allow-repeats" not in text
     refusal(site, "batch", "start", "repair", "-q", f"TaskQueue = '{site.queue}'", "--reason", "fixed", "--allow-repeats", "--yes", "--wait")
     assert site.effects() == ["charge", "refund"]
-    site.command("workflow", "start", "--like", run.id, "--wait")
+    assert COMPENSATED in (text := site.command("workflow", "describe", run.id)) and "workflow repair" not in text
+    code, _, notice = site.processes.run("workflow", "start", "--like", run.id, "--wait", "--address", site.address)
+    assert code == 0 and "charge (by refund)" in notice
     assert site.effects() == ["charge", "refund", "charge", "ship"]
 
 
@@ -84,7 +86,9 @@ def test_a_refusal_says_how_a_stalled_compensation_can_end(site):
     site.await_effect("refund ends")
 
 
-@pytest.mark.parametrize(("kind", "step"), [("deposit", "step pay"), ("sends", "signal sold"), ("detaches", "child checkout")])
+@pytest.mark.parametrize(("kind", "step"), [
+    ("deposit", "step pay"), ("sends", "signal sold"), ("detaches", "child checkout"), ("unanswered", "step ship (failed, but may have acted)"),
+])
 def test_a_copy_needs_consent_for_a_step_that_was_not_undone(site, kind, step):
     run = fail_and_fix(site, kind)
     before = site.effects()
@@ -123,6 +127,21 @@ def test_a_second_copy_needs_consent_under_any_id(site):
     for flags in [], ["--id", f"{run.id}-2"], ["--like-run", run._run_id]:
         assert "step charge, step ship" in refusal(site, "workflow", "start", "--like", run.id, *flags)
     assert site.effects().count("ship") == 1
+
+
+def test_a_copy_under_another_id_needs_consent_and_a_refusal_names_all_risks(site):
+    run = fail_and_fix(site, "deposit")
+    text = refusal(site, "workflow", "start", "--like", run.id, "--id", f"{run.id}-2")
+    assert "Under another id" in text and "step pay" in text
+
+
+def test_a_batch_preview_shows_the_risks_that_consent_would_accept(site):
+    site.worker()
+    failure(site.start("checkout", "pays for child"))
+    for run in [site.start("checkout", "plain") for _ in range(6)]:
+        failure(run)
+    query = f"TaskQueue = '{site.queue}'"
+    assert "The parent workflow may have compensated" in site.command("batch", "start", "repair", "-q", query, "--reason", "r", "--dry-run")
 
 
 def test_a_copy_of_a_child_needs_consent(site):

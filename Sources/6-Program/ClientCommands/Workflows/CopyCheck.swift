@@ -34,7 +34,7 @@ struct CopyCheck {
 
     /// Of a child the newest run counts, which may be a repair.
     /// - Parameter runs: of one workflow, and the copied one first.
-    mutating func check(_ runs: [Temporal.WorkflowExecution]) async throws(ClientFailure) {
+    mutating func check(_ runs: [Temporal.WorkflowExecution], keepsID: Bool) async throws(ClientFailure) {
         var (members, seen) = (runs.map { Member(run: $0) }, Set(runs.map(\.workflowID)))
         var (index, copied) = (0, StepsInEffect())
         while index < members.count, readCount < Self.checkedHistoryCountMax {
@@ -44,10 +44,9 @@ struct CopyCheck {
             members += add(steps, of: members[index]).filter { seen.insert($0.run.workflowID).inserted }
             index += 1
         }
-        guard hasFunction, !allowsRepeats else { return }
+        guard hasFunction else { return }
         if index < members.count { repeated.insert("\(members.count - index) unchecked children") }
-        if copied.isFunction { try checkOrigin(of: copied) }
-        try checkRepeats()
+        try decide(risks: repeatRisks + (copied.isFunction ? risks(ofOrigin: copied, keepsID: keepsID) : []))
     }
 
     /// Returns the children that have not completed.
@@ -109,38 +108,46 @@ struct CopyCheck {
         .adding("If you have undone the step by hand, give --type and --input instead of --like.")
     }
 
-    /// The input of such a run may stand for earlier work, such as the receipt of a charge that has been refunded since.
-    private func checkOrigin(of copied: StepsInEffect) throws(ClientFailure) {
-        if let parent = copied.parentID {
-            throw ClientFailure(
-                "The run is a child of '\(parent)', which may have compensated for it, and would not get its result."
-            )
-            .adding("Start the parent again instead. To run the child alone, add --allow-repeats.")
-        }
-        guard copied.hasPredecessor, hasCompensated else { return }
-        throw ClientFailure(
-            "The run continues an earlier run, whose steps its saga may have undone. A copy would count them as done."
-        )
-        .adding("To begin with the first run's input, give --type and --input instead of --like.")
-        .adding("If the saga has undone only steps of its own run, add --allow-repeats.")
+    private var repeatRisks: [String] {
+        guard !repeated.isEmpty else { return [] }
+        let advice =
+            hasCompensated
+            ? "start a function that does only the remaining work" : "repair a run that has failed or was stopped"
+        return [
+            "No compensation has undone these, and they would run again with new keys: \(Self.list(repeated)). "
+                + "To keep their effects, \(advice)."
+        ]
     }
 
-    private func checkRepeats() throws(ClientFailure) {
-        guard !repeated.isEmpty else { return }
-        var failure = ClientFailure(
-            "No compensation has undone these, and they would run again with new keys: \(Self.list(repeated).escapingControls())."
-        )
-        if !undone.isEmpty {
-            failure = failure.adding(
-                "An undo counts for the step directly after it. Check that these are really undone: \(Self.list(undone))."
+    /// The input of a child or a continued run may stand for earlier work, such as the receipt of a charge that has been refunded since.
+    private func risks(ofOrigin copied: StepsInEffect, keepsID: Bool) -> [String] {
+        var risks: [String] = []
+        if let parent = copied.parentID {
+            risks.append(
+                "The run is a child of '\(parent)', which may have compensated for it, and would not get its result. "
+                    + "Start the parent again instead.")
+        }
+        if copied.hasPredecessor, hasCompensated {
+            risks.append(
+                "The run continues an earlier run, whose steps do not run again. Check that its saga has not undone any of them."
             )
         }
-        throw failure.adding(
-            hasCompensated
-                ? "To keep their effects, start a function that does only the remaining work."
-                : "To keep their effects, repair a run that has failed or was stopped."
-        )
-        .adding("If they have no effect, or you have undone them by hand, add --allow-repeats.")
+        if !keepsID { risks.append("Under another id, nothing prevents a repair or a second copy of the original.") }
+        return risks
+    }
+
+    private func decide(risks: [String]) throws(ClientFailure) {
+        let pairs = "An undo counts for the step directly after it, so these count as undone: \(Self.list(undone))."
+        let notices = risks + (undone.isEmpty ? [] : [pairs])
+        guard risks.isEmpty || allowsRepeats else {
+            throw notices.reduce(
+                ClientFailure("The function was not started again, because an effect could repeat or be missing.")
+            ) {
+                $0.adding($1)
+            }
+            .adding("If all of that is harmless, or you have undone the steps by hand, add --allow-repeats.")
+        }
+        for notice in notices { Console.error("▲ \(notice.escapingControls())") }
     }
 
     private static func list(_ titles: Set<String>) -> String {

@@ -21,8 +21,11 @@ struct StepsInEffect {
         let name: String
         /// Its key follows from this. A signal has none.
         var id: String?
-        /// An attempt that has timed out or was cancelled may have acted, so only a failure counts.
+        /// Its code has said that it failed. After a timeout or any other error, only the answer may have been lost.
+        var wasRefused = false
         var hasFailed = false
+
+        var title: String { "\(kind) \(name)\(hasFailed ? " (failed, but may have acted)" : "")" }
     }
 
     /// The field of `WorkflowTaskCompletedMetadata`, which a node only passes on.
@@ -59,7 +62,7 @@ struct StepsInEffect {
     }
 
     private func titles(without undoers: [String: String]) -> [String] {
-        steps.values.filter { !$0.hasFailed && $0.id.flatMap { undoers[$0] } == nil }.map { "\($0.kind) \($0.name)" }
+        steps.values.filter { !$0.wasRefused && $0.id.flatMap { undoers[$0] } == nil }.map(\.title)
     }
 
     /// A reset forgets steps, but does not undo them. It keeps their keys, so a later compensation counts for them.
@@ -86,7 +89,9 @@ struct StepsInEffect {
             }
         case .workflowTaskFailedEventAttributes(let task) where task.cause == .resetWorkflow: baseRunID = task.baseRunID
         case .activityTaskScheduledEventAttributes(let step): begin(step, event.eventID)
-        case .activityTaskFailedEventAttributes(let end): steps[end.scheduledEventID]?.hasFailed = true
+        case .activityTaskFailedEventAttributes(let end):
+            steps[end.scheduledEventID]?.hasFailed = true
+            steps[end.scheduledEventID]?.wasRefused = end.retryState == .nonRetryableFailure
         case .activityTaskCompletedEventAttributes(let end):
             guard let compensation = incompleteCompensations.removeValue(forKey: end.scheduledEventID) else { return }
             hasCompensated = true
@@ -94,7 +99,7 @@ struct StepsInEffect {
         case .signalExternalWorkflowExecutionInitiatedEventAttributes(let signal):
             steps[event.eventID] = Step(kind: "signal", name: signal.signalName)
         case .signalExternalWorkflowExecutionFailedEventAttributes(let end):
-            steps[end.initiatedEventID]?.hasFailed = true
+            steps[end.initiatedEventID]?.wasRefused = true
         case .childWorkflowExecutionStartedEventAttributes(let start):
             ownChildren[start.initiatedEventID] = Child(
                 type: start.workflowType?.name ?? "", workflowID: start.workflowExecution?.workflowID ?? "")

@@ -122,7 +122,7 @@ extension WorkflowCommands {
             // A later run may have done what the chosen one has undone.
             let newest = likeRun == nil ? [] : [Temporal.WorkflowExecution(workflowID: workflow)]
             var check = CopyCheck(client, scope, allowsRepeats: allowRepeats)
-            try await check.check([run] + newest)
+            try await check.check([run] + newest, keepsID: id.isEmpty || id == workflow)
             return request
         }
 

@@ -225,7 +225,9 @@ app.function("outage", (ctx) => {
 });
 
 const checkout = app.function("checkout", async (ctx, kind) => {
-  if (kind === "parent") return ctx.child(checkout.options({ id: `${ctx.id}-child`, reuse: true }), "plain");
+  const refuseSecondAttempt = (attempt) => (attempt.number === 1 ? JSON.parse("an ordinary error") : refuse("ship")());
+  if (kind === "parent" || kind === "fixed id")
+    return ctx.child(checkout.options({ id: `${ctx.id}-child`, reuse: kind === "parent" }), "plain");
   if (kind === "outlives") {
     if (OPTIONS.changed) await ctx.step("note", note("added"));
     await ctx.child(checkout.options({ id: `${ctx.id}-child`, reuse: true }), "plain").catch(() => {});
@@ -245,6 +247,7 @@ const checkout = app.function("checkout", async (ctx, kind) => {
     if (kind === "waits") await ctx.receive("end");
     if (kind === "forgets" || (["invalid", "holds"].includes(kind) && !OPTIONS.changed)) throw new Failed("invalid");
     if (kind === "pays for child") await ctx.child(checkout, "ships");
+    if (kind === "refused late" && !OPTIONS.changed) await ctx.step("ship", refuseSecondAttempt, { backoff: 10 });
     if (kind === "unanswered" && !OPTIONS.changed) await ctx.step("ship", () => JSON.parse("an ordinary error"), { attempts: 1 });
     await ctx.step("ship", (OPTIONS.changed ? note : refuse)("ship"));
   });

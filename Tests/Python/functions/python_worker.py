@@ -355,8 +355,11 @@ async def outage(ctx):
 
 @app.function
 async def checkout(ctx, kind):
-    if kind == "parent":
-        return await ctx.child(checkout.options(id=f"{ctx.id}-child", reuse=True), "plain")
+    async def refuse_second_attempt():
+        return int("an ordinary error") if attempt().number == 1 else await refuse("ship")
+
+    if kind in ("parent", "fixed id"):
+        return await ctx.child(checkout.options(id=f"{ctx.id}-child", reuse=kind == "parent"), "plain")
     if kind in ("outlives", "cancels"):
         if IS_CHANGED:
             await ctx.step(note, "added")
@@ -389,6 +392,8 @@ async def checkout(ctx, kind):
             raise Failed("invalid address")
         if kind == "pays for child":
             await ctx.child(checkout, "ships")
+        if kind == "refused late" and not IS_CHANGED:
+            await ctx.options(name="ship", backoff=0.01).step(refuse_second_attempt)
         if kind == "unanswered" and not IS_CHANGED:
             await ctx.options(name="ship", attempts=1).step(int, "an ordinary error")
         await ctx.options(name="ship").step(note if IS_CHANGED else refuse, "ship")

@@ -87,13 +87,15 @@ def test_a_refusal_says_how_a_stalled_compensation_can_end(site):
 
 
 @pytest.mark.parametrize(("kind", "step"), [
-    ("deposit", "step pay"), ("sends", "signal sold"), ("detaches", "child checkout"), ("unanswered", "step ship (failed, but may have acted)"),
+    ("deposit", "step pay"), ("sends", "signal sold"), ("detaches", "child checkout"),
+    ("unanswered", "step ship (failed, but may have acted)"), ("refused late", "step ship (failed, but may have acted)"),
 ])
 def test_a_copy_needs_consent_for_a_step_that_was_not_undone(site, kind, step):
     run = fail_and_fix(site, kind)
     before = site.effects()
     text = refusal(site, "workflow", "start", "--like", run.id)
     assert f"would run again with new keys: {step}." in text and "charge (by refund)" in text and "repair" not in text
+    assert "These compensations have run: refund. Check whether they have undone" in text
     assert site.effects() == before
     site.command("workflow", "start", "--like", run.id, "--allow-repeats", "--wait")
     assert site.effects()[-2:] == ["charge", "ship"]
@@ -106,6 +108,11 @@ def test_a_copy_of_a_terminated_saga_needs_consent(site):
     site.command("workflow", "terminate", run.id, "--reason", "test")
     text = refusal(site, "workflow", "start", "--like", run.id)
     assert "step charge" in text and "repair" in text
+
+
+def test_a_copy_says_that_it_could_not_start_its_child(site):
+    run = fail_and_fix(site, "fixed id")
+    assert f"{run.id}-child. Deploy" in refusal(site, "workflow", "start", "--like", run.id)
 
 
 def test_a_copy_of_a_continued_saga_needs_consent(site):
@@ -125,7 +132,8 @@ def test_a_second_copy_needs_consent_under_any_id(site):
     run = fail_and_fix(site, "plain")
     site.command("workflow", "start", "--like", run.id, "--wait")
     for flags in [], ["--id", f"{run.id}-2"], ["--like-run", run._run_id]:
-        assert "step charge, step ship" in refusal(site, "workflow", "start", "--like", run.id, *flags)
+        text = refusal(site, "workflow", "start", "--like", run.id, *flags)
+        assert "step charge, step ship" in text and "has completed, so" in text
     assert site.effects().count("ship") == 1
 
 

@@ -23,8 +23,10 @@ struct CopyCheck {
     private var readCount = 0
     private var repeated: Set<String> = []
     private var undone: Set<String> = []
+    private var compensations: Set<String> = []
+    private var singleUseIDs: Set<String> = []
     private var hasFunction = false
-    private var hasCompensated = false
+    private var hasCompleted = false
 
     init(_ client: ClusterClient, _ scope: NamespaceOption, allowsRepeats: Bool) {
         self.client = client
@@ -41,6 +43,7 @@ struct CopyCheck {
             let steps = try await readWithBases(members[index])
             try checkCompensations(steps, of: members[index].run.workflowID)
             if index == 0 { copied = steps }
+            if index < runs.count, steps.isFunction, steps.hasCompleted { hasCompleted = true }
             members += add(steps, of: members[index]).filter { seen.insert($0.run.workflowID).inserted }
             index += 1
         }
@@ -53,7 +56,8 @@ struct CopyCheck {
     private mutating func add(_ steps: StepsInEffect, of member: Member) -> [Member] {
         let counts = steps.isFunction || member.title != nil
         hasFunction = hasFunction || counts
-        hasCompensated = hasCompensated || steps.hasCompensated
+        compensations.formUnion(steps.compensations)
+        if counts { singleUseIDs.formUnion(steps.singleUseIDs) }
         undone.formUnion(steps.undoneTitles)
         if let title = member.title, !steps.isWholeFailure {
             repeated.insert(title)
@@ -109,14 +113,23 @@ struct CopyCheck {
     }
 
     private var repeatRisks: [String] {
-        guard !repeated.isEmpty else { return [] }
-        let advice =
-            hasCompensated
-            ? "start a function that does only the remaining work" : "repair a run that has failed or was stopped"
-        return [
-            "No compensation has undone these, and they would run again with new keys: \(Self.list(repeated)). "
-                + "To keep their effects, \(advice)."
-        ]
+        var risks: [String] = []
+        if !repeated.isEmpty {
+            let advice =
+                hasCompleted
+                ? "The workflow has completed, so it needs no new start."
+                : compensations.isEmpty
+                    ? "A repair would keep their keys: preview it, if the run has failed or was stopped."
+                    : "These compensations have run: \(Self.list(compensations)). Check whether they have undone those steps."
+            risks.append(
+                "These may still be in effect, and would run again with new keys: \(Self.list(repeated)). \(advice)")
+        }
+        if !singleUseIDs.isEmpty {
+            risks.append(
+                "The copy fails if it starts a child with a used id: \(Self.list(singleUseIDs)). Deploy the option reuse first."
+            )
+        }
+        return risks
     }
 
     /// The input of a child or a continued run may stand for earlier work, such as the receipt of a charge that has been refunded since.
@@ -127,7 +140,7 @@ struct CopyCheck {
                 "The run is a child of '\(parent)', which may have compensated for it, and would not get its result. "
                     + "Start the parent again instead.")
         }
-        if copied.hasPredecessor, hasCompensated {
+        if copied.hasPredecessor, !compensations.isEmpty {
             risks.append(
                 "The run continues an earlier run, whose steps do not run again. Check that its saga has not undone any of them."
             )

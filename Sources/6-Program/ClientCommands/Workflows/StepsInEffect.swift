@@ -21,9 +21,10 @@ struct StepsInEffect {
         let name: String
         /// Its key follows from this. A signal has none.
         var id: String?
-        /// Its code has said that it failed. After a timeout or any other error, only the answer may have been lost.
+        /// Its only attempt has said that it failed. After a timeout or any other error, only the answer may have been lost.
         var wasRefused = false
         var hasFailed = false
+        var wasRetried = false
 
         var title: String { "\(kind) \(name)\(hasFailed ? " (failed, but may have acted)" : "")" }
     }
@@ -39,7 +40,11 @@ struct StepsInEffect {
     /// The run of which a reset or a repair has made this one.
     private(set) var baseRunID: String?
     private(set) var isFunction = false
-    private(set) var hasCompensated = false
+    private(set) var hasCompleted = false
+    /// The names of those that have completed.
+    private(set) var compensations: Set<String> = []
+    /// The ids of children that no second run can start.
+    private(set) var singleUseIDs: Set<String> = []
     /// It was continued as new.
     private(set) var hasPredecessor = false
     private var hasEndedEarly = false
@@ -76,6 +81,7 @@ struct StepsInEffect {
         isFunction = isFunction || base.isFunction
         earlier.titles.formUnion(base.titles(without: undoers.merging(base.undoers) { own, _ in own }))
         earlier.children += base.children
+        compensations.formUnion(base.compensations)
     }
 
     mutating func read(_ event: Temporal.HistoryEvent) {
@@ -89,17 +95,22 @@ struct StepsInEffect {
             }
         case .workflowTaskFailedEventAttributes(let task) where task.cause == .resetWorkflow: baseRunID = task.baseRunID
         case .activityTaskScheduledEventAttributes(let step): begin(step, event.eventID)
+        case .activityTaskStartedEventAttributes(let start):
+            steps[start.scheduledEventID]?.wasRetried = start.attempt > 1
         case .activityTaskFailedEventAttributes(let end):
+            let wasRetried = steps[end.scheduledEventID]?.wasRetried == true
             steps[end.scheduledEventID]?.hasFailed = true
-            steps[end.scheduledEventID]?.wasRefused = end.retryState == .nonRetryableFailure
+            steps[end.scheduledEventID]?.wasRefused = end.retryState == .nonRetryableFailure && !wasRetried
         case .activityTaskCompletedEventAttributes(let end):
             guard let compensation = incompleteCompensations.removeValue(forKey: end.scheduledEventID) else { return }
-            hasCompensated = true
+            compensations.insert(compensation.name)
             if let id = compensation.undoneID { undoers[id] = compensation.name }
         case .signalExternalWorkflowExecutionInitiatedEventAttributes(let signal):
             steps[event.eventID] = Step(kind: "signal", name: signal.signalName)
         case .signalExternalWorkflowExecutionFailedEventAttributes(let end):
             steps[end.initiatedEventID]?.wasRefused = true
+        case .startChildWorkflowExecutionInitiatedEventAttributes(let child):
+            if child.workflowIDReusePolicy == .rejectDuplicate { singleUseIDs.insert(child.workflowID) }
         case .childWorkflowExecutionStartedEventAttributes(let start):
             ownChildren[start.initiatedEventID] = Child(
                 type: start.workflowType?.name ?? "", workflowID: start.workflowExecution?.workflowID ?? "")
@@ -108,6 +119,7 @@ struct StepsInEffect {
         case .workflowExecutionFailedEventAttributes, .workflowExecutionCanceledEventAttributes,
             .workflowExecutionTimedOutEventAttributes, .workflowExecutionTerminatedEventAttributes:
             hasEndedEarly = true
+        case .workflowExecutionCompletedEventAttributes: hasCompleted = true
         default: return
         }
     }

@@ -109,7 +109,8 @@ extension RepairPlan {
         if let compensationNotice {
             let advice =
                 items(.compensated).contains { $0.outcome == RunStep.Outcome.unfinished.rawValue }
-                ? "Deploy the former code, so that the saga can finish. If the run has ended, then reset it with --to last-task."
+                ? "Let the saga finish, by a repair without --step. If its code has changed, deploy the former code instead, "
+                    + "and reset an ended run with --to last-task."
                 : "Begin anew with the workflow, or with its topmost parent: "
                     + "'raftoral workflow start --like ID --id-reuse allow-duplicate-failed-only'."
             return refuse("\(compensationNotice) \(advice)")

@@ -89,7 +89,8 @@ struct RunDifference {
             // No worker has had it.
             return
         } else {
-            add(risk: "The \(step.title) would run again if the code still has it. It is not undone.")
+            let rename = step.isOfFunction ? " Under another name it gets a new key, and acts a second time." : ""
+            add(risk: "The \(step.title) would run again if the code still has it. It is not undone.\(rename)")
         }
         forgetsSteps = true
     }

@@ -49,8 +49,9 @@ struct RunStep {
 
     var title: String { "\(kind.rawValue) \(name.shortened(to: 100))" }
     var hasEnded: Bool { endID != .max }
-    /// The sagas of durable functions give their compensations such ids.
-    var isCompensation: Bool { kind == .activity && key.hasPrefix("undo ") && key.includes("#") }
+    /// Durable functions give their steps such ids, from which the idempotency keys follow.
+    var isOfFunction: Bool { kind == .activity && key.includes("#") }
+    var isCompensation: Bool { isOfFunction && key.hasPrefix("undo ") }
     /// The events that a history must lack for the step to get another outcome. A child stays, and is repaired itself.
     var outcomeIDs: [Int64] { hasEnded ? [startedID, endID].compactMap { $0 } : [] }
 }

@@ -235,6 +235,12 @@ def test_a_night_on_call_needs_only_raftoral(night):
     wait_for("a healthy status", lambda: night.json("status", code=None)["health"] == "well")
 
 
+def test_a_copy_of_a_running_workflow_says_that_it_would_do_the_work_twice(shop):
+    shop("workflow start --type T --task-queue idle --id runs")
+    assert "repeats every step" in shop("workflow start --like runs", code=1)
+    assert "is still running" in shop("workflow start --like runs --id runs-too")
+
+
 def failure(kind):
     return {"message": "no", "application_failure_info": {"type": kind, "non_retryable": True}}
 

@@ -43,6 +43,10 @@ struct CopyCheck {
             let steps = try await readWithBases(members[index])
             try checkCompensations(steps, of: members[index].run.workflowID)
             if index == 0 { copied = steps }
+            // Before its first task, a history does not show whether it is that of a function.
+            if index == runs.count - 1, !keepsID, !steps.hasEnded {
+                Console.error("▲ The original is still running, and a copy does its work a second time.")
+            }
             if index < runs.count, steps.isFunction, steps.hasCompleted { hasCompleted = true }
             members += add(steps, of: members[index]).filter { seen.insert($0.run.workflowID).inserted }
             index += 1

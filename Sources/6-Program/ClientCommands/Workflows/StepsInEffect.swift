@@ -58,6 +58,8 @@ struct StepsInEffect {
     /// The run has ended without a result, and no predecessor has done part of its work. So `titles` has all that remains of it.
     var isWholeFailure: Bool { hasEndedEarly && !hasPredecessor }
 
+    var hasEnded: Bool { hasEndedEarly || hasCompleted }
+
     var titles: Set<String> { earlier.titles.union(titles(without: undoers)) }
 
     var children: [Child] { ownChildren.sorted { $0.key < $1.key }.map(\.value) + earlier.children }

@@ -75,9 +75,10 @@ extension WorkflowCommands {
 
         private func explained(_ failure: ClientFailure) -> ClientFailure {
             if failure.code == .alreadyExists, like != nil, id.isEmpty {
-                return ClientFailure(String(failure.text.prefix { $0 != "\n" })).adding(
-                    "Give another --id. If the workflow is still running, --id-conflict terminate-existing replaces it."
-                )
+                return ClientFailure(String(failure.text.prefix { $0 != "\n" }))
+                    .adding("If an earlier try of this command has started that run, there is nothing to do.")
+                    .adding("Another --id makes a second workflow, which repeats every step.")
+                    .adding("If the workflow is still running, --id-conflict terminate-existing replaces it.")
             }
             guard taskQueue == nil, like == nil, failure.code == .notFound || failure.code == .invalidArgument,
                 failure.text.contains("'\(type ?? "")'")

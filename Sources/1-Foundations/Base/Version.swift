@@ -1,5 +1,5 @@
 public enum Version {
-    public static let text = "0.5.0-dev"
+    public static let text = "0.6.0-dev"
 
     /// Rises by one with each kind of command, message or record that older programs cannot read. What came with a level
     /// is used only once every member of the cluster has announced that level.
@@ -14,6 +14,7 @@ public enum Version {
     /// The level of release 0.4.0, which corrects results of 0.3.0. Its entries keep their results.
     public static let correctionsLevel: UInt32 = 8
 
-    /// The level of release 0.5.0, which corrects results of 0.4.0.
+    /// The level of release 0.5.0, which corrects results of 0.4.0. Its entries keep their results, so a further
+    /// correction needs level 10.
     package static let guaranteesLevel: UInt32 = 9
 }

@@ -11,7 +11,7 @@ public struct Rules: Equatable, Sendable {
     public init(level: UInt32) { self.level = level }
 
     private var isLevel7: Bool { level >= Version.rulesLevel }
-    /// Only the files of this folder use it. Release 0.4.0 has this level, so a new rule needs level 9.
+    /// Only the files of this folder use these. Release 0.5.0 has level 9, so a new rule needs level 10.
     var isLevel8: Bool { level >= Version.correctionsLevel }
     var isLevel9: Bool { level >= Version.guaranteesLevel }
 

@@ -7,9 +7,9 @@
 - A limit that a page names exists. A number before its name, such as 64 MiB (`segmentByteCount`), is its default.
 - Pages for users show no name of a limit. They hide it in a comment, as in 64 MiB<!-- segmentByteCount -->.
 - Words that readers of the field have to translate do not occur outside of code. Retired terms occur nowhere.
-- The pages in docs/ have at most the words that scripts/checks/word_budget.txt allows, and not far fewer.
+- The pages in docs/ have at most 75,000 words. Code does not count.
 
-With --write, whole files are put into the documents that show them, and the budget follows a manual that has shrunk. It never rises.
+With --write, whole files are put into the documents that show them.
 """
 
 import argparse
@@ -50,9 +50,7 @@ RETIRED = {
 }
 # Contributors read these pages, and need the names of the code.
 INTERNAL_PAGES = ("docs/internals/", "CONTRIBUTING.md", "Tests/", "Benchmarks/")
-BUDGET = "scripts/checks/word_budget.txt"
-# A lowered budget leaves this room for new features. With twice as much room, it has to be lowered again.
-SPARE_WORD_COUNT = 1_500
+WORD_COUNT_MAX = 75_000
 FENCE = re.compile(r"^```.*?^```$", re.MULTILINE | re.DOTALL)
 LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)\)")
 SHOWN = re.compile(r"(<!-- (part of )?(\S+) -->\n```\w+\n)(.*?)(```\n)", re.DOTALL)
@@ -74,6 +72,12 @@ def prose(text: str) -> str:
     """The text without code, with as many lines."""
     text = FENCE.sub(lambda match: "\n" * match[0].count("\n"), text)
     return re.sub(r"`(?:[^`\n]|\n(?!\n))*`", lambda match: "`" + "\n" * match[0].count("\n"), text)
+
+
+def word_count(text: str) -> int:
+    """The words that a reader sees outside of code. Comments, and marks such as the bars of a table, are no words."""
+    visible = re.sub(r"<!--.*?-->", "", prose(text), flags=re.DOTALL)
+    return sum(any(character.isalnum() for character in word) for word in visible.split())
 
 
 def anchors(text: str) -> set[str]:
@@ -120,7 +124,7 @@ class Documents:
         yield from self.wrong_limits()
         yield from self.visible_constants()
         yield from self.banned_words()
-        yield from self.wrong_budget()
+        yield from self.excess_words()
 
     def links(self, page: Path) -> Iterator[tuple[int, str, Path, str]]:
         """Line, link, file and anchor of each relative link."""
@@ -219,23 +223,10 @@ class Documents:
                     where = f"{page.relative_to(self.root)}:{line_of(plain, match.start())}"
                     yield f"{where}: '{match[0]}': write what a reader of the field expects, such as '{better}'"
 
-    def word_count(self) -> int:
-        """Of the pages in docs/, with their code and tables."""
-        return sum(len(text.split()) for page, text in self.pages.items() if page.is_relative_to(self.root / "docs"))
-
-    def spare_word_count(self) -> int:
-        return int((self.root / BUDGET).read_text()) - self.word_count()
-
-    def wrong_budget(self) -> Iterator[str]:
-        spare = self.spare_word_count()
-        if spare < 0:
-            yield f"{BUDGET}: docs/ exceeds its budget by {-spare:,} words: cut a topic, or move details beside their code"
-        elif spare > 2 * SPARE_WORD_COUNT:
-            yield f"{BUDGET}: docs/ is {spare:,} words below its budget: run scripts/check-docs.sh --write"
-
-    def lower_budget(self) -> None:
-        if self.spare_word_count() > 2 * SPARE_WORD_COUNT:
-            (self.root / BUDGET).write_text(f"{self.word_count() + SPARE_WORD_COUNT}\n")
+    def excess_words(self) -> Iterator[str]:
+        count = sum(word_count(text) for page, text in self.pages.items() if page.is_relative_to(self.root / "docs"))
+        if count > WORD_COUNT_MAX:
+            yield f"docs/ has {count:,} words, and may have {WORD_COUNT_MAX:,}: cut a topic, or move details beside their code"
 
     def write_programs(self) -> None:
         def fresh(match: re.Match[str]) -> str:
@@ -250,13 +241,12 @@ class Documents:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0] if __doc__ else None)
-    parser.add_argument("--write", action="store_true", help="put whole programs into the documents that show them, and lower the budget")
+    parser.add_argument("--write", action="store_true", help="put whole programs into the documents that show them")
     parser.add_argument("root", nargs="?", type=Path, default=Path(), help="the repository (default: this folder)")
     arguments = parser.parse_args()
     documents = Documents(arguments.root.resolve())
     if arguments.write:
         documents.write_programs()
-        documents.lower_budget()
     mistakes = sorted(documents.mistakes())
     print("\n".join(mistakes), file=sys.stderr, end="\n" if mistakes else "")
     return 1 if mistakes else 0

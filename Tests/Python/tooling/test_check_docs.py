@@ -10,9 +10,7 @@ from support.reference_data import REPOSITORY
 
 # Not written out, because check_docs.py looks for names of pages in this file, too.
 PAGES = "docs"
-BUDGET = "scripts/checks/word_budget.txt"
 SOUND = {
-    BUDGET: "100\n",
     "README.md": f"# Program\n[manual]({PAGES}/manual.md), [part]({PAGES}/manual.md#a-part-of-it-and-more), [why]({PAGES}/internals/)\n",
     f"{PAGES}/manual.md": (
         "# Manual\n\n## A part of `it`, and more\n"
@@ -59,8 +57,6 @@ PLANTED = {
     "a hidden name without a figure": (f"{PAGES}/manual.md", "8<", "some<", "no number stands before fileCountMax"),
     "a constant that users see": (f"{PAGES}/manual.md", "<!-- fileByteCount -->", " (`fileByteCount`)", "is an internal name"),
     "a retired term on two lines": (f"{PAGES}/manual.md", "the page cache", "the\npage", "manual.md:15: 'the page' is a retired"),
-    "more words than the budget": (f"{PAGES}/internals/README.md", "See", "See " * 100, "exceeds its budget"),
-    "a budget far above the manual": (BUDGET, "100", "5000", "below its budget: run scripts/check-docs.sh --write"),
     "a private word": (f"{PAGES}/manual.md", "`whom`", "whom", f"{PAGES}/manual.md:14: 'whom'"),
 }
 
@@ -102,13 +98,11 @@ def test_programs_are_written_into_documents(documents: pathlib.Path) -> None:
     assert "import Logging" in (documents / f"{PAGES}/manual.md").read_text()
 
 
-def test_the_budget_follows_the_manual_only_downward(documents: pathlib.Path) -> None:
-    (documents / BUDGET).write_text("5000\n")
-    assert check(documents, "--write") == (0, "")
-    lowered = int((documents / BUDGET).read_text())
-    assert 1_500 < lowered < 1_600
-    with (documents / f"{PAGES}/manual.md").open("a") as page:
-        page.write("word " * 1_501)
+def test_the_manual_has_at_most_75000_words_outside_of_code(documents: pathlib.Path) -> None:
+    (documents / f"{PAGES}/manual.md").write_text("# Manual\n## A part of `it`, and more\n")  # 6 words
+    page = documents / f"{PAGES}/internals/README.md"
+    page.write_text("| `some code` | <!-- a comment --> |\n|---|---|\n```sh\nmore code\n```\n" + "word " * (75_000 - 6))
+    assert check(documents) == (0, "")
+    page.write_text(page.read_text() + "more")
     code, errors = check(documents, "--write")
-    assert code == 1 and "exceeds its budget by 1 words" in errors
-    assert int((documents / BUDGET).read_text()) == lowered
+    assert code == 1 and "has 75,001 words, and may have 75,000" in errors

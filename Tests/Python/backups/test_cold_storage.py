@@ -82,7 +82,7 @@ def test_an_exported_run_is_shown_as_before(loaded, cold):
         path.write_text(path.read_text().replace("fibonacci", "fibonacco"))
     player.describe(run_id=runs[0])
     assert code(player, "swift") == UNAVAILABLE
-    loaded.command("namespace", "update", "default", "--export", "off", "--yes")
+    loaded.command("namespace", "update", "default", "--export", "off")
     assert code(player, "swift") == NOT_FOUND
 
 

@@ -176,12 +176,12 @@ def on_terminal(p, typed, *flags):
 
 def test_a_shorter_retention_counts_its_runs_asks_on_a_terminal_and_frees_their_bytes(processes):
     node = processes.node("--bootstrap", "--min-retention", "1s").wait_until_running()
-    asked, sure, script = tenants = [Tenant(processes, node, name) for name in ("asked", "sure", "script")]
+    asked, sure, *scripts = tenants = [Tenant(processes, node, name) for name in ("asked", "sure", "table", "json", "quiet")]
     for p in tenants:
         p.command("create")
         for _ in range(3):
             p.start(input=blob(4 * KIB), **REPLACE)
-    wait_for("the runs are old enough", lambda: script.usage(retention_seconds=1).expiring_count == 2)
+    wait_for("the runs are old enough", lambda: scripts[-1].usage(retention_seconds=1).expiring_count == 2)
     code, text = on_terminal(asked, b"", "--retention", "1d", "--max-stored-bytes", "8KiB")
     assert code == 0 and "delete" not in text
     for typed in (b"no\n", b"\x04"):
@@ -191,8 +191,8 @@ def test_a_shorter_retention_counts_its_runs_asks_on_a_terminal_and_frees_their_
     assert on_terminal(asked, b"yes\n", "--retention", "1s")[0] == 0
     wait_for("the namespace has space", lambda: not is_refused(asked.try_start("new")))
     assert "2 ended runs deleted" in on_terminal(sure, b"", "--retention", "1s", "--yes")[1]
-    for output in ("table", "json"):
-        assert "deletes 2 ended runs" in script.command("update", "--retention", "1s", "--output", output, code=1)
-    assert script.described()["retention"] != "1s"
-    assert json.loads(script.command("update", "--retention", "1s", "--output", "json", "--yes"))["expiredRuns"] == 2
-    wait_for("the bytes are free", lambda: script.usage().stored_byte_count == script.info().history_size_bytes)
+    for p, flags in zip(scripts, ([], ["--output", "json"], ["--output", "json", "--yes"]), strict=True):
+        code, out, err = processes.run("namespace", "update", p.name, "--retention", "1s", "--address", node.address, *flags)
+        assert code == 0 and (json.loads(out)["expiredRuns"] == 2 if flags else "2 ended runs deleted" in out), err
+        assert err == "" if "--yes" in flags else err.startswith(f"! A retention of 1s deletes 2 ended runs of namespace {p.name}")
+        wait_for("the bytes are free", lambda p=p: p.usage().stored_byte_count == p.info().history_size_bytes)

@@ -131,7 +131,7 @@ package struct NamespaceCommand: NamedCommand {
             name: "update",
             summary: "Change the retention, the details, the quotas or the limits of a namespace.",
             details:
-                "A shorter retention deletes the runs that ended earlier: the command counts them, and asks on a terminal or needs --yes. A longer one brings none back."
+                "A shorter retention deletes the runs that ended earlier: the command counts them, and asks on a terminal. Elsewhere it warns. A longer one brings none back."
         )
 
         @Include var options: ClientOptions
@@ -141,7 +141,7 @@ package struct NamespaceCommand: NamedCommand {
         var retention: TimeSpan?
         @Include var details: Details
         @Include(title: "Quotas and limits, for an admin of the whole cluster") var limits: NamespaceLimitOptions
-        @Flag("--yes -y", help: "Confirm that a shorter retention deletes runs.") var yes = false
+        @Flag("--yes -y", help: "Neither ask nor warn before a shorter retention deletes runs.") var yes = false
 
         private var changesDetails: Bool {
             retention != nil || !details.description.isEmpty || !details.email.isEmpty || !details.data.isEmpty
@@ -190,7 +190,8 @@ package struct NamespaceCommand: NamedCommand {
             let effect =
                 "A retention of \(retention) deletes \(count.map(endedRuns) ?? "all older runs") of namespace \(target.name) at once."
             guard isTerminal, options.output == .table else {
-                throw ClientFailure("\(effect) Nothing was changed: confirm it with --yes.")
+                Console.error("! \(effect) Give --yes to omit this warning.".escapingControls())
+                return count
             }
             Console.show(effect)
             guard Console.asks("to delete them") else {

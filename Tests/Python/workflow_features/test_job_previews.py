@@ -76,6 +76,16 @@ def test_a_job_and_its_previews_refuse_a_name_that_no_run_has(shop):
     assert run_job(shop.player, "job", visibility_query="Settled IS NULL", **TERMINATE) == ("COMPLETED", 3, 3, 0)
 
 
+def test_an_unknown_name_that_selects_nothing_gets_only_a_warning(shop):
+    shop.start(0, 1, 2)
+    for query in ("Customer != 'Ada'", "NOT (Customer = 'Ada' OR WorkflowId = 'order-0')", "Customer = 'Ada' OR Settled IS NULL"):
+        assert start_job(shop.player, "job", visibility_query=query, **TERMINATE).code == grpc.StatusCode.INVALID_ARGUMENT, query
+    for query, left in ("Customer = 'Ada'", [0, 1, 2]), ("Customer IS NOT NULL OR WorkflowId = 'order-1' AND CloseTime IS NULL", [0, 2]):
+        code, _, err = shop.run("batch", "start", "terminate", "--query", query, "--reason", "closed", "--yes", "--wait")
+        assert code == 0 and err.startswith("! The search attribute Customer is not registered"), err
+        assert shop.running() == left
+
+
 def test_a_name_is_known_if_one_run_of_any_shard_has_it(shop):
     for number in range(6):
         shop.start(number, search_attributes={"indexed_fields": {"abcdef"[number] * 3: payload(1)}})

@@ -21,7 +21,8 @@ extension VisibilityCalls {
         }
     }
 
-    /// Reads the filter of a batch job. The call fails if the filter has a name that no shard knows.
+    /// Reads the filter of a batch job. The call fails if a negated comparison has a name that no shard knows.
+    /// Other comparisons with such a name select nothing, and are right if the last run with that attribute has expired.
     func filter(
         ofJob query: String, in namespace: String, for call: any ServiceCall,
         completion: @escaping (FilterSyntax) -> Void
@@ -31,8 +32,10 @@ extension VisibilityCalls {
             let reason = "GROUP BY is for counts, and selects nothing: give the job a condition"
             return call.fail(.invalidArgument, FilterProblem(reason: reason).message)
         }
+        let negated = Set(filter.root.terms.filter(\.isNegated).map(\.name))
+        guard !negated.isEmpty else { return completion(filter) }
         func decide(_ unknown: [String]) {
-            guard let name = unknown.first else { return completion(filter) }
+            guard let name = unknown.first(where: { negated.contains($0) }) else { return completion(filter) }
             let reason =
                 "the search attribute \(name) is not registered, and no \(kind.noun) of namespace '\(namespace)' has it: "
                 + "correct the name, or register it with 'raftoral search-attribute create'"

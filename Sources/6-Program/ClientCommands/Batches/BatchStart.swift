@@ -77,6 +77,7 @@ extension BatchCommand {
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
+            await client.warnOfUnknownNames(in: query, of: activities ? .activities : .workflows, scope.name)
             guard yes, !dryRun else { return try await preview(client) }
             let job = job ?? UUID().uuidString.lowercased()
             let binding = try await binding(client)

@@ -21,6 +21,7 @@ struct SettingsMerge {
         if let fileFlag, let parameter = command.parameter(spelled: "--config") {
             typed.append(Assignment(parameter: parameter, text: fileFlag))
         }
+        dropRepeatedIssuer()
     }
 
     var assignments: [Assignment] { added + typed + issuers }
@@ -51,6 +52,14 @@ struct SettingsMerge {
             }
         }
         checkFirstIssuer(among: settings + lines.filter { $0.issuer == nil })
+    }
+
+    /// A command line that repeats its only issuer has one issuer, as in release 0.4.0.
+    private mutating func dropRepeatedIssuer() {
+        let indices = typed.indices.filter { typed[$0].parameter.name == "oidc-issuer" }
+        guard indices.count > 1, Set(indices.map { typed[$0].text }).count == 1 else { return }
+        applied.warnings.append("--oidc-issuer is repeated with the same URL, so it names one issuer. Give it once.")
+        for index in indices.dropFirst().reversed() { typed.remove(at: index) }
     }
 
     /// The first issuer gets the lines of the access file, so no other may take its place unnoticed.

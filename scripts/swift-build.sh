@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # `swift build` with these arguments, and without the traits, which need Swift packages.
-# Every 15 s it says what is being compiled, because SwiftPM is silent until a module is done.
+# It says how many modules are done, and which are being compiled.
 # The further argument --jemalloc links that allocator into the program.
 set -euo pipefail
 
@@ -26,15 +26,6 @@ for argument; do
     fi
 done
 
-progress() {
-    local session modules second=0
-    session=$(ps -o sid= -p $$)
-    while sleep 1 && kill -0 $$; do
-        ((++second % 15 == 0)) || continue
-        modules=$(pgrep -a -s $((session)) swift | sed -n 's/.* -module-name \([^ ]*\).*/\1/p' | sort -u | xargs) || true
-        echo "build: $SECONDS s${modules:+, compiling $modules}"
-    done
-}
-progress >&2 2>/dev/null &
+python3 -B "$(dirname "$0")/build_progress.py" $$ "$@" >&2 &
 
 exec swift build --disable-default-traits "${arguments[@]}"

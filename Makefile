@@ -78,6 +78,7 @@ check: deps ## import directions, dead files, words, public API, formatting, for
 	@python3 -B scripts/checks/check_imports.py
 	@python3 -B scripts/checks/check_sources.py
 	@python3 -B scripts/checks/check_structure.py
+	@scripts/packaging/build-typescript.sh && python3 -B scripts/checks/check_sdk_api.py
 	@swift format lint --strict --recursive $(SWIFT_SOURCES)
 	@scripts/generate-proto.sh --check
 	@scripts/check-docs.sh
@@ -119,8 +120,9 @@ format: ## format all Swift sources
 proto: deps ## generate code from proto/
 	@scripts/generate-proto.sh
 
-public-api: ## write the list of public declarations, docs/public-api.txt
+public-api: ## write the lists of public declarations of Swift and the SDKs, docs/public-api*.txt
 	@python3 -B scripts/checks/check_sources.py --write
+	@scripts/packaging/build-typescript.sh && python3 -B scripts/checks/check_sdk_api.py --write
 
 reference: deps ## the reference of the Swift API, as web pages in .build/reference
 	@$(if $(PROGRAMS),,scripts/swift-build.sh --target Raftoral)

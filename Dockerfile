@@ -1,4 +1,4 @@
-# docker build -t raftoral .
+# docker build -t raftoral . (docs/operating/containers.md)
 #
 # Built with the toolchain's image, run on a small one: the program carries the Swift runtime and its C libraries, and
 # needs nothing but the C and C++ runtime libraries of Debian. With --allow-url or an archive in S3 it also loads libcurl.
@@ -16,6 +16,8 @@ RUN apt-get update -q \
 COPY --from=build /src/.build/dist/raftoral /usr/local/bin/raftoral
 USER raftoral
 VOLUME /data
+# The default data directory is relative, and belongs in the volume.
+WORKDIR /data
 EXPOSE 5001 7233
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["raftoral"]

@@ -3,7 +3,7 @@
 # All three have the same flags, and start in any order. A node that loses its volume joins the others again.
 x-node: &node
   image: raftoral
-  build: .
+  pull_policy: never
   command:
     - --address=0.0.0.0:5001
     - --client-address=0.0.0.0:7233
@@ -26,6 +26,8 @@ x-node: &node
 services:
   node1:
     <<: *node
+    # For all three: services that build one tag at once may collide.
+    build: .
     hostname: node1
     # These nodes have no TLS and no access file, so only this machine may reach them.
     ports: ["127.0.0.1:5001:5001", "127.0.0.1:7233:7233"]

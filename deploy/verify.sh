@@ -1,6 +1,6 @@
 #!/bin/sh
 # verify STATE [FLAGS OF THE NODE]: verifies the archive that the node's settings or flags name, if they name one.
-# STATE is the folder of the node's state stores.
+# STATE is the folder of the node's state stores. After a restore, a recovery or a change of the group, they are in STATE.N.
 set -eu
 [ $# -gt 0 ] || { echo "usage: $0 STATE [FLAGS OF THE NODE]" >&2; exit 64; }
 state=$1 previous=
@@ -20,7 +20,9 @@ fi
 
 # The two copies of --deep may be on the node's disk, and must leave it the space for an image.
 work=${TMPDIR:-/var/tmp} needed=0
-[ ! -d "$state" ] || needed=$((3 * $(du -sm --apparent-size "$state" | cut -f 1)))
+for folder in "$state" "$state".[0-9]*; do
+    [ ! -d "$folder" ] || needed=$((needed + 3 * $(du -sm --apparent-size "$folder" | cut -f 1)))
+done
 # Another group may be larger than this node's.
 for bytes in $(raftoral archive list -o json "$@" | grep -o '"imageByteCount" *: *[0-9]*' | tr -dc '0-9\n'); do
     [ $((3 * bytes / 1048576)) -le "$needed" ] || needed=$((3 * bytes / 1048576))

@@ -1,4 +1,4 @@
-"""The settings of the systemd units, read as systemd.exec(5) and systemd.unit(5) describe them. No systemd runs."""
+"""The settings of the systemd units, read as systemd.exec(5) and systemd.unit(5) describe them. deployments/systemd_check.py runs them."""
 
 import re
 
@@ -15,6 +15,11 @@ def setting(unit, name):
 def is_writable(unit, folder):
     """The rule with the longest path decides."""
     protected = {"strict": [""], "full": ["/usr", "/boot", "/efi", "/etc"]}[setting(unit, "ProtectSystem")]
+    if setting(unit, "ProtectHome"):
+        protected += ["/home", "/root"]
+    # What a unit writes to a private folder is deleted when it stops.
+    if setting(unit, "PrivateTmp"):
+        protected += ["/tmp", "/var/tmp"]
     rules = {"": True} | dict.fromkeys(protected, False)
     for name, allows in (("ReadWritePaths", True), ("ReadOnlyPaths", False)):
         rules |= {path.removeprefix("-"): allows for path in setting(unit, name).split()}
@@ -22,7 +27,7 @@ def is_writable(unit, folder):
 
 
 @pytest.mark.parametrize("unit", ["raftoral", "raftoral-backup"])
-@pytest.mark.parametrize("folder", ["/mnt/cold", "/srv/raftoral-archive", "/data/raftoral"])
+@pytest.mark.parametrize("folder", ["/mnt/cold", "/srv/raftoral-archive", "/data/raftoral", "/home/raftoral", "/var/tmp/raftoral"])
 def test_a_unit_writes_to_a_folder_that_the_operator_chooses(unit, folder):
     assert is_writable(unit, folder)
 

@@ -28,6 +28,7 @@ storage:
   className: ""
 
 # The node's --memory. Request more: open calls and the kernel's page cache come on top.
+# A lower resources.limits.memory takes its place.
 memory: 1Gi
 resources:
   requests: {cpu: "1", memory: 1536Mi}

@@ -24,6 +24,24 @@
 {{- end }}
 {{- end }}
 
+{{/* Takes a quantity of Kubernetes, and gives whole mebibytes. */}}
+{{- define "raftoral.mebibytes" -}}
+{{- $units := dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
+{{- $unit := regexFind "[A-Za-z]*$" (toString .) -}}
+{{- divf (mulf (trimSuffix $unit (toString .)) (get $units $unit | default 0)) 1048576 | int64 -}}
+{{- end }}
+
+{{/* The kernel would kill a node that plans for more than its limit. A limit of 0 is none, and a node takes no less than 256 MiB. */}}
+{{- define "raftoral.memory" -}}
+{{- $limits := get (.Values.resources | default dict) "limits" | default dict -}}
+{{- $limit := include "raftoral.mebibytes" (get $limits "memory" | default 0) | int64 -}}
+{{- if and $limit (lt $limit (include "raftoral.mebibytes" .Values.memory | int64)) -}}
+{{ max $limit 256 }}Mi
+{{- else -}}
+{{ .Values.memory }}
+{{- end -}}
+{{- end }}
+
 {{- define "raftoral.serve" -}}
 {{- $any := ternary "[::]" "0.0.0.0" .Values.ipv6 -}}
 {{- $name := include "raftoral.name" . -}}
@@ -43,7 +61,7 @@
 {{- end }}
 # The top of a volume belongs to root, and may have lost+found.
 - --data-dir=/data/node
-- --memory={{ .Values.memory }}
+- --memory={{ include "raftoral.memory" . }}
 - --log-level={{ .Values.log.level }}
 - --log-format={{ .Values.log.format }}
 - --http-host={{ $name }}

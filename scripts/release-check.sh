@@ -27,11 +27,13 @@ has_reference_data() {
     return 1
 }
 
+further_libraries() { readelf -d "$1" | grep NEEDED | grep -vE '\[(libc|libm|libstdc\+\+|libgcc_s|ld-linux[^.]*)\.so'; }
+
 # The program without our libraries, doing what every part of it is needed for.
 dist() {
     local program=.build/dist/raftoral
     make dist || return
-    if readelf -d "$program" | grep NEEDED | grep -vE '\[(libc|libm|libstdc\+\+|libgcc_s|ld-linux[^.]*)\.so'; then
+    if further_libraries "$program"; then
         echo "dist: it needs the libraries above" >&2
         return 1
     fi
@@ -82,7 +84,42 @@ splits() {
         RAFTORAL_SPREAD=1 pytest Tests/Python/temporal_api/test_temporal_{scenarios,features}.py
 }
 failover() { needs_root && scripts/deps.sh haproxy iproute2 nftables && make build && python -m faults.one_bad_node; }
-kubernetes() { needs_root && scripts/deps.sh iproute2 nftables && pytest Tests/Python/operating/kubernetes_check.py; }
+needs_sandbox() { scripts/testing/sandbox.sh "$1" true || exit; }
+# Runs a file of Tests/Python/deployments in a new sandbox, which stays for a look at its logs.
+in_sandbox() { # NAME [FLAGS OF sandbox.sh…]
+    local variables
+    mapfile -t variables < <(env | grep -E '^(RAFTORAL_DEBIAN|PYTEST_ADDOPTS)')
+    rm -rf --one-file-system ".build/sandboxes/$1"
+    scripts/testing/sandbox.sh "${@:2}" "$1" env "${variables[@]}" \
+        python -B -m pytest -vsx -p no:cacheprovider "$PWD/Tests/Python/deployments/$1_check.py"
+}
+prepare_scenario() { # NAME [PROGRAM:CONDA-PACKAGE…]
+    local tool
+    needs_sandbox "$1"
+    for tool in "${@:2}"; do
+        FROM_CONDA=1 scripts/testing/conda-tool.sh "${tool%:*}" "${tool#*:}" ||
+            not_run "it needs micromamba, for ${tool#*:} from conda-forge"
+    done
+    [ -n "${PROGRAMS:-}" ] || make dist || return
+    export RAFTORAL=${PROGRAMS:-.build/dist}/raftoral RAFTORAL_DEBIAN
+    ! further_libraries "$RAFTORAL" || not_run "it needs the program of 'make dist', but $RAFTORAL needs further libraries"
+    RAFTORAL_DEBIAN=$(scripts/packaging/debian-tree.sh systemd dbus procps adduser tzdata libcurl4 ca-certificates)
+}
+compose() { prepare_scenario compose docker-compose:docker-compose coredns:coredns && in_sandbox compose; }
+guide() { prepare_scenario guide docker-compose:docker-compose coredns:coredns && in_sandbox guide; }
+systemd() { prepare_scenario systemd && make packages && in_sandbox systemd --cgroup2; }
+kubernetes() {
+    prepare_scenario kubernetes kubelet:kubernetes-server=1.34 kubectl:kubernetes-client=1.34 helm:kubernetes-helm etcd:etcd \
+        coredns:coredns && in_sandbox kubernetes
+}
+image() {
+    needs_sandbox image
+    export RAFTORAL_DEBIAN RAFTORAL_DEBIAN_FOR_SWIFT
+    RAFTORAL_DEBIAN=$(scripts/packaging/debian-tree.sh) &&
+        RAFTORAL_DEBIAN_FOR_SWIFT=$(scripts/packaging/debian-tree.sh binutils gcc git libc6-dev libcurl4 libedit2 libncurses6 \
+            libsqlite3-0 libstdc++-12-dev libuuid1 libxml2) &&
+        in_sandbox image --online
+}
 # Temporal's Web UI in Chromium. For a server that can pause workflows it has the button to cancel in a menu, where the check misses it.
 ui() {
     has_reference_data || not_run "it needs the reference data (docs/internals/testing.md#reference-data)"
@@ -131,8 +168,8 @@ exports() { make bench NAME=import && make bench NAME=cutover; }
 soak() { make bench NAME=soak; }
 
 all=(dist packages cluster versions migration adapters examples tutorials simulate fuzz models kills churn cold equal temporal moving
-    everything promotion splits failover kubernetes ui seaweedfs jwt login cutover bounds repairs address thread benchmarks copies tenants
-    exports functions soak)
+    everything promotion splits failover image compose guide systemd kubernetes ui seaweedfs jwt login cutover bounds repairs address thread
+    benchmarks copies tenants exports functions soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

@@ -1,4 +1,4 @@
-"""The pods that `helm template` makes of deploy/helm, run by pods.py. kubernetes_check.py adds a real control plane."""
+"""The pods that `helm template` makes of deploy/helm, run by pods.py. deployments/kubernetes_check.py has a real kubelet."""
 
 import base64
 import json
@@ -159,42 +159,21 @@ def test_the_probes_end_only_a_frozen_node(release):
     assert release.settle() == ids and first.kill_count == 1
 
 
-@pytest.mark.long
-def test_a_release_survives_new_addresses_a_lost_volume_and_scaling(release):
+def test_the_job_reaches_nodes_that_require_client_certificates(release):
     release.secure()
     release.set(tls=release.values["tls"] | {"clientAuth": "required"})
-    release.start(2, 0, 1)
-    ids = release.settle()
-    release.raftoral("variable", "put", "color", "green")
-
-    before = [release[ordinal].address for ordinal in range(3)]
-    release.delete(0, 1, 2)
-    release.kubelet.free.rotate(3)
-    release.start(1, 2, 0)
-    assert [release[ordinal].address for ordinal in (1, 2, 0)] == before and release.settle() == ids
-
-    release.delete(0, with_volume=True)
-    release.start(0)
-    new = wait_for("the former member is replaced", lambda: (found := release.settle()) != ids and found)
-    assert new[0] > max(ids) and new[1:] == ids[1:] and release.raftoral("variable", "get", "color") == "green"
-
-    pods = release.stateful["template"]
-    release.set(replicas=5)
-    assert release.stateful["template"] == pods
-    release.start(3, 4)
-    five = release.settle()
-    release.set(replicas=3)
     job = release.kubelet.create("job", release.specs["Job", "raftoral-remove-members"]["template"]["spec"])
-    job.start()
-    wait_for("the job finds the pods", lambda: job.running.out.text)
-    release.delete(3, 4)
-    assert job.running.wait() == 0 and "waiting for the pod raftoral-" in job.running.out.text
-    assert release.settle() == new
-
-    # Its volume still has the removed member.
+    pods = release.stateful["template"]
     release.set(replicas=4)
-    release.start(3)
-    assert release.settle()[3] > max(five) and release.raftoral("variable", "get", "color", ordinal=3) == "green"
+    assert release.stateful["template"] == pods
+    release.start(0, 1, 2, 3)
+    ids = release.settle()
+    job.start()
+    wait_for("the job finds the pod", lambda: job.running.out.text)
+    release.delete(3)
+    assert job.running.wait() == 0 and "waiting for the pod raftoral-3" in job.running.out.text
+    release.set(replicas=3)
+    assert release.settle() == ids[:3]
 
 
 def test_a_second_release_takes_a_namespace_over(release):
@@ -312,6 +291,16 @@ def test_required_zones_are_at_least_three(replicas):
     # The API server refuses minDomains in a preference.
     [preferred] = pod_spec("StatefulSet", replicas=replicas)["topologySpreadConstraints"]
     assert "minDomains" not in preferred
+
+
+@pytest.mark.parametrize(("memory", "limit", "flag"), [
+    ("1Gi", None, "1Gi"), ("1Gi", 0, "1Gi"), ("1Gi", "1Gi", "1Gi"), ("1Gi", "1.5Gi", "1Gi"), ("1Gi", "1Ei", "1Gi"),
+    ("1Gi", "512Mi", "512Mi"), ("1Gi", "0.5Gi", "512Mi"), ("1Gi", 1 << 29, "512Mi"), ("1Gi", "1G", "953Mi"), ("1Gi", "1e9", "953Mi"),
+    ("4G", "2Gi", "2048Mi"), ("1Gi", "200Mi", "256Mi"),
+])
+def test_a_lower_memory_limit_replaces_the_budget(memory, limit, flag):
+    [node] = pod_spec("StatefulSet", memory=memory, resources={} if limit is None else {"limits": {"memory": limit}})["containers"]
+    assert [word for word in node["args"] if word.startswith("--memory")] == [f"--memory={flag}"]
 
 
 def test_the_flags_of_each_issuer_follow_it():

@@ -1,89 +1,76 @@
-"""The commands of docs/operating/deploying.md, on machines in network namespaces.
-
-Each machine has a folder instead of a file system, and functions stand in for ssh, apt and systemd. They run the commands of the
-units in deploy/.
-"""
+"""The image and the scripts of deploy/, without an engine or systemd. Tests/Python/deployments runs the real ones."""
 
 import os
 import re
+import shlex
+import shutil
 import subprocess
-import sys
 
-import pytest
+import yaml
 
-from support.namespaces import Machines
-from support.nodes import PATIENCE, free_port
+from support.nodes import PATIENCE, Program, free_port, wait_for
 from support.reference_data import REPOSITORY
 
-NODES = ["node1", "node2", "node3"]
-STAND_INS = r"""
-scp() { local to=${*: -1}; to=${to#root@}; cp "${@:1:$#-1}" "$TOP/${to/:/}"; }
-ssh() {
-    (cd "$TOP/${1#root@}" && ip netns exec "$PREFIX${1#root@}" bash -ec "${*:2}")
-}
-apt-get() { [ "$1" = update ] || { ls "${*: -1}" && mkdir -p etc/raftoral var/lib/raftoral var/backups/raftoral; }; }
-chgrp() { :; }
-systemctl() {
-    local unit=$TOP/units/${*: -1}
-    case $unit in *.timer) test -f "$unit"; return ;; esac
-    set -a; . etc/default/raftoral; . <(sed -n 's/^Environment=//p' "$unit.service"); set +a
-    if [ "$1" = start ]; then eval "$(sed -n 's/^ExecStart=//p' "$unit.service")"; return; fi
-    grep -x Type=notify "$unit.service"
-    eval "python3 -c \"\$NOTIFIED\" $(sed -n 's/^ExecStart=//p' "$unit.service")" || { cat node.log; exit 1; }
-}
-export -f apt-get chgrp systemctl
-"""
-NOTIFIED = r"""
-import socket, subprocess, sys
-manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-manager.bind("\0manager")
-manager.settimeout(120)
-subprocess.Popen(["env", "NOTIFY_SOCKET=@manager", *sys.argv[1:]], stdout=open("node.log", "w"), stderr=subprocess.STDOUT)
-while manager.recv(99) != b"READY=1":
-    pass
-"""
-CHECKS = r"""
-until [ "$(raftoral cluster members | grep -cE 'voter|leader')" = 3 ]; do sleep 0.1; done
-until curl -fs --noproxy '*' http://node1:9090/readyz; do sleep 0.1; done
-unset RAFTORAL_ADDRESS RAFTORAL_TLS_CA RAFTORAL_TOKEN_FILE
-temporal workflow start --type Order --task-queue shop --workflow-id first
-raftoral workflow describe first
-if TEMPORAL_API_KEY= raftoral workflow list; then exit 1; fi
-openssl verify -x509_strict -purpose sslserver -CAfile ca.pem node2.pem
-"""
+
+def printed(page, language):
+    return re.findall(rf"^```{language}\n(.*?)^```$", (REPOSITORY / "docs/operating" / page).read_text(), re.MULTILINE | re.DOTALL)
 
 
-def in_folders(text):
-    return re.sub(r"(?<![\w:])/(etc|var|tmp)/", r"./\1/", text)
-
-
-@pytest.mark.long
-def test_the_page_leads_to_a_secured_cluster_with_backups(program, tmp_path):
-    blocks = re.findall(r"^```bash\n(.*?)^```$", (REPOSITORY / "docs/operating/deploying.md").read_text(), re.MULTILINE | re.DOTALL)
-    for folder in ["units", "desk", *(f"{node}/{name}" for node in NODES for name in ("tmp", "etc/default"))]:
-        (tmp_path / folder).mkdir(parents=True)
-    (tmp_path / "desk/raftoral_1_all.deb").touch()
-    for unit in (REPOSITORY / "deploy").glob("raftoral*.*"):
-        text = in_folders(unit.read_text()).replace("/usr/libexec/raftoral/backup", str(REPOSITORY / "deploy/backup.sh"))
-        (tmp_path / "units" / unit.name).write_text(text.replace("/usr/bin/raftoral", "raftoral"))
-    machines = Machines(["desk", *NODES])
-    environment = os.environ | {
-        "PATH": f"{program.parent}:{os.path.dirname(sys.executable)}:{os.environ['PATH']}", "HOME": str(tmp_path),
-        "TOP": str(tmp_path), "PREFIX": machines.prefix, "TEMPORAL_VERSION_CHECK_DISABLED": "1", "NOTIFIED": NOTIFIED,
-    }
-    # In a PID namespace, the nodes end with the script.
-    script = ["unshare", "--pid", "--mount-proc", "--kill-child", "timeout", 2 * PATIENCE, "bash", "-exc"]
-    script.append(STAND_INS + in_folders("".join(blocks)) + CHECKS)
+def test_the_shortest_compose_file_keeps_its_data_in_the_volume_of_the_image(program, tmp_path):
+    """`tmp_path` stands for the root of the image."""
+    stage = dict(re.findall(r"^([A-Z]+) (.*)", (REPOSITORY / "Dockerfile").read_text().rpartition("\nFROM ")[2], re.MULTILINE))
+    volume = tmp_path / stage["VOLUME"].lstrip("/")
+    volume.mkdir()
+    [text] = printed("containers.md", "yaml")
+    flags = [flag.replace("0.0.0.0:5001", f"127.0.0.1:{free_port()}") for flag in yaml.safe_load(text)["services"]["raftoral-1"]["command"]]
+    node = Program([program, *flags], tmp_path / stage.get("WORKDIR", "/").lstrip("/"))
     try:
-        done = subprocess.run(
-            machines.command("desk", *script), cwd=tmp_path / "desk", env=environment, capture_output=True, text=True,
-            check=False)
+        wait_for("the node runs", lambda: "Press Ctrl+C" in node.out.text or not node.is_running)
+        assert node.is_running and list(tmp_path.iterdir()) == [volume] and list(volume.glob("*/identity")), node.err.text
     finally:
-        machines.close()
-    assert done.returncode == 0, done.stdout + done.stderr[-4000:]
-    assert f"https://node1:5001/#token={(tmp_path / 'desk/admin.token').read_text()}" in done.stdout
-    assert not list(tmp_path.glob("node*/etc/raftoral/admin.token"))
-    assert len(list((tmp_path / "node3/var/backups/raftoral").glob("raftoral-*.sqlite"))) == 1
+        node.end()
+
+
+def test_one_service_builds_the_image_and_none_pulls_it():
+    services = yaml.safe_load((REPOSITORY / "docker-compose.yml").read_text())["services"].values()
+    assert sum("build" in service for service in services) == 1
+    assert {(service["image"], service["pull_policy"]) for service in services} == {("raftoral", "never")}
+
+
+def test_the_unit_starts_a_node_with_the_files_of_the_page(processes):
+    """Steps 2 and 3 run as printed. The node is node1, alone and on loopback."""
+    folder, environment = processes.directory, os.environ | {"PATH": f"{processes.program.parent}:{os.environ['PATH']}"}
+    stand_ins = 'nodes=node1; mkdir etc; ssh() { :; }; scp() { local to=${*: -1}; cp "${@:1:$#-1}" "etc/${to##*/}"; }\n'
+    script = stand_ins + "".join(printed("deploying.md", "bash")[1:4])
+    subprocess.run(["bash", "-ec", script], cwd=folder, env=environment, check=True, timeout=PATIENCE)
+
+    def moved(text):
+        return text.replace("/etc/raftoral", f"{folder}/etc").replace("/var/lib/raftoral", f"{folder}/data")
+
+    settings, port = folder / "etc/raftoral.conf", free_port(count=3)
+    settings.write_text(moved(settings.read_text()))
+    start = re.search(r"ExecStart=/usr/bin/raftoral (.*) \$RAFTORAL_FLAGS", (REPOSITORY / "deploy/raftoral.service").read_text())
+    addresses = {"address": port, "peers": port, "client-address": port + 1, "admin-address": port + 2}
+    flags = [f"--{name}=127.0.0.1:{number}" for name, number in addresses.items()]
+    node = Program([processes.program, *shlex.split(moved(start[1])), *flags, "--bootstrap-expect=1"], folder)
+    try:
+        wait_for("the node listens", lambda: "Admin server" in node.out.text or not node.is_running)
+        assert node.is_running, node.err.text
+    finally:
+        node.end()
+
+
+def test_a_purge_removes_the_links_of_all_units(tmp_path):
+    kept = ["multi-user.target.wants/other.service", "raftoral-verify.timer"]
+    enabled = [f"multi-user.target.wants/raftoral{name}.service" for name in ("", "@a", "@b")]
+    enabled += [f"timers.target.wants/raftoral-{name}.timer" for name in ("backup", "verify")]
+    units = tmp_path / "etc/systemd/system"
+    for name in kept + enabled:
+        (units / name).parent.mkdir(parents=True, exist_ok=True)
+        (units / name).symlink_to("/dev/null")
+    script = re.sub(r"/(etc|var)/", rf"{tmp_path}/\1/", (REPOSITORY / "deploy/debian/postrm.sh").read_text())
+    subprocess.run(["sh", "-c", script, "postrm", "purge"], check=True)
+    assert sorted(str(path.relative_to(units)) for path in units.rglob("*") if path.is_symlink()) == kept
 
 
 def test_old_backups_go_only_after_a_new_one(processes):
@@ -106,3 +93,17 @@ def test_old_backups_go_only_after_a_new_one(processes):
     assert backup(node.address, "0") == (64, names)
     code, (by_hand, new, newest) = backup(node.address, "2")
     assert (code, by_hand, newest) == (0, names[0], names[3]) and (folder / new).stat().st_size > 0
+
+
+def test_the_weekly_check_measures_the_state_of_a_later_generation(processes):
+    folder, flags = processes.directory, [f"--archive={processes.directory}/archive", "--archive-plain"]
+    for name in ("archive", "state.1"):
+        (folder / name).mkdir()
+    processes.node("--bootstrap", *flags).wait_until_running()
+    wait_for("the archive has an image", lambda: processes.run("archive", "verify", *flags)[0] == 0)
+    with open(folder / "state.1/1.state", "wb") as sparse:
+        sparse.truncate(shutil.disk_usage(folder).total)
+    environment = os.environ | {"PATH": f"{processes.program.parent}:{os.environ['PATH']}", "TMPDIR": str(folder)}
+    command = [REPOSITORY / "deploy/verify.sh", folder / "state", *flags]
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=PATIENCE, check=False)
+    assert done.returncode == 1 and "The log was not replayed" in done.stderr, done.stdout + done.stderr

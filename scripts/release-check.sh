@@ -91,7 +91,7 @@ in_sandbox() { # NAME [FLAGS OF sandbox.sh…]
     mapfile -t variables < <(env | grep -E '^(RAFTORAL_DEBIAN|PYTEST_ADDOPTS)')
     rm -rf --one-file-system ".build/sandboxes/$1"
     scripts/testing/sandbox.sh "${@:2}" "$1" env "${variables[@]}" \
-        python -B -m pytest -vsx -p no:cacheprovider "$PWD/Tests/Python/deployments/$1_check.py"
+        python -B -m pytest -vx -p no:cacheprovider "$PWD/Tests/Python/deployments/$1_check.py"
 }
 prepare_scenario() { # NAME [PROGRAM:CONDA-PACKAGE…]
     local tool

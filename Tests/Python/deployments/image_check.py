@@ -13,22 +13,22 @@ from support.reference_data import REPOSITORY
 BUILD_SECONDS_MAX = 2 * 3600
 
 
-def build(flags):
-    """Its progress goes to the log."""
+def build(flags, capfd):
     command = f"{BUILD} --layers --volume /opt/swift/usr:/opt/swift/usr:ro {flags} clone"
-    subprocess.run(command.split(), cwd=HOME, check=True, timeout=BUILD_SECONDS_MAX)
+    with capfd.disabled():
+        subprocess.run(command.split(), cwd=HOME, check=True, timeout=BUILD_SECONDS_MAX)
 
 
-def test_the_image_builds_and_its_program_runs():
+def test_the_image_builds_and_its_program_runs(capfd):
     configure()
     import_base(BUILD_BASE, os.environ["RAFTORAL_DEBIAN_FOR_SWIFT"], path="/opt/swift/usr/bin:/usr/sbin:/usr/bin:/sbin:/bin")
     import_base(RUN_BASE, os.environ["RAFTORAL_DEBIAN"])
     shell(f"git config --global safe.directory '*'; git clone --quiet {REPOSITORY} clone")
     container = "podman run --rm --network none"
-    build("--target build --tag raftoral-build")
+    build("--target build --tag raftoral-build", capfd)
     shell(f"{container} raftoral-build cat .build/dist/raftoral >raftoral; chmod +x raftoral")
     # This finds the layers of the first build.
-    build("--tag raftoral")
+    build("--tag raftoral", capfd)
 
     assert shell(f"{container} raftoral --version") == shell("./raftoral --version")
     shell("podman run --detach --name node --network none raftoral --address 127.0.0.1:5001 --bootstrap")

@@ -35,7 +35,7 @@ def ledger(addresses, *, before=()):
         expect_progress()
         (FOLDER / "stop").touch()
         assert worker.wait(LONG_PATIENCE) == 0, worker.out.text + worker.err.text[-4000:]
-        print(worker.out.text, end="")
+        print(worker.out.text)
     finally:
         (FOLDER / "abort").touch()
         with contextlib.suppress(Exception):

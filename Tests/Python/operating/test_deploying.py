@@ -26,7 +26,7 @@ def test_the_shortest_compose_file_keeps_its_data_in_the_volume_of_the_image(pro
     node = Program([program, *flags], tmp_path / stage.get("WORKDIR", "/").lstrip("/"))
     try:
         wait_for("the node runs", lambda: "Press Ctrl+C" in node.out.text or not node.is_running)
-        assert node.is_running and list(tmp_path.iterdir()) == [volume] and list(volume.glob("*/identity")), node.err.text
+        assert node.is_running and list(tmp_path.iterdir()) == [volume] and list(volume.rglob("identity")), node.err.text
     finally:
         node.end()
 

@@ -31,11 +31,18 @@ def node_command():
     return ["env", f"NODE_PATH={REPOSITORY / '.build/node_modules'}", "node"]
 
 
-def command_of(language, name):
-    """The program `worker` or `probe` of a language."""
+def interpreter(language, packages=None):
+    """With the SDK of this repository, or with the package `raftoral` in the folder `packages`."""
     if language == "typescript":
-        return [*node_command(), REPOSITORY / f"Tests/TypeScript/{name}.js"]
-    return [*PYTHON, "-m", f"functions.python_{name}"]
+        own = node_command()
+        return ["env", f"NODE_PATH={packages}", "node"] if packages else own
+    return ["env", f"PYTHONPATH={packages}:{REPOSITORY / 'Tests/Python'}", sys.executable, "-B"] if packages else PYTHON
+
+
+def command_of(language, name, packages=None):
+    """The program `worker` or `probe` of a language."""
+    program = [REPOSITORY / f"Tests/TypeScript/{name}.js"] if language == "typescript" else ["-m", f"functions.python_{name}"]
+    return [*interpreter(language, packages), *program]
 
 
 class Site(contextlib.ExitStack):
@@ -58,9 +65,10 @@ class Site(contextlib.ExitStack):
         connection = {"codec": codec, "namespace": self.options["namespace"], **(connection or {})}
         self.client = self.enter_context(self.app.connect_blocking(self.address, **connection))
 
-    def worker(self, language=None, **options):
+    def worker(self, language=None, packages=None, **options):
         given = {"address": self.address, "queue": self.queue, **self.options, **options}
-        self.processes.started.append(worker := Program([*command_of(language or self.language, "worker"), json.dumps(given, default=str)], self.folder))
+        command = command_of(language or self.language, "worker", packages)
+        self.processes.started.append(worker := Program([*command, json.dumps(given, default=str)], self.folder))
         self.callback(lambda: print(worker.err.text[-3000:]))
         wait_for("the worker serves", lambda: "serving" in worker.out.text or not worker.is_running)
         return worker

@@ -1,0 +1,123 @@
+"""The SDK packages in Tests/Releases work with this server, and today's SDKs finish the runs that they have begun."""
+
+import json
+import random
+import signal
+import subprocess
+import zipfile
+
+import pytest
+
+from compatibility.releases import RELEASES, unpack
+from functions.generated_programs import Generator, Judge, signals
+from functions.sites import IS_LONG, Site, failure, interpreter, needs_raftoral, result
+from support.nodes import PATIENCE, wait_for
+
+pytestmark = needs_raftoral
+PROGRAM_COUNT = 200 if IS_LONG else 8
+# Each prints where its SDK is, and the result of a function that sleeps for days on `raftoral test-server`.
+SKIPS_TIME = {
+    "python": ["-c", """
+import raftoral.testing
+app = raftoral.App("tools")
+
+@app.function
+async def waits(ctx):
+    await ctx.sleep(300_000)
+    return "awake"
+
+with raftoral.testing.serve_blocking(app) as client:
+    print(raftoral.__file__, client.start(waits).result())
+"""],
+    "typescript": ["-e", """
+const app = new (require("raftoral").App)("tools");
+const waits = app.function("waits", (ctx) => ctx.sleep("3d").then(() => "awake"));
+require("raftoral/testing").serve(app).then(async (environment) => {
+  console.log(require.resolve("raftoral"), await (await waits.start()).result());
+  await environment.close();
+});
+"""],
+}
+
+
+@pytest.fixture(params=sorted(path.parent.name for path in RELEASES.glob("*/raftoral-*.whl")))
+def packages(request, language, tmp_path):
+    """A folder with the released package `raftoral`."""
+    [package] = (RELEASES / request.param).glob("raftoral-*.whl" if language == "python" else "raftoral-*.tgz")
+    folder = tmp_path / "packages"
+    if language == "python":
+        with zipfile.ZipFile(package) as wheel:
+            wheel.extractall(folder)
+    else:
+        unpack(package, folder)
+        (folder / "package").rename(folder / "raftoral")
+    return folder
+
+
+@pytest.fixture
+def site(processes, address, language):
+    with Site(processes, address, language) as opened:
+        yield opened
+
+
+def output(language, packages, *arguments):
+    done = subprocess.run([*interpreter(language, packages), *arguments], capture_output=True, text=True, timeout=PATIENCE, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def test_a_released_client_and_worker_use_each_call(site, packages):
+    site.worker(packages=packages)
+    site.open_gate("speak")
+    if site.language == "python":
+        emitted = json.loads(output("python", packages, "-m", "functions.python_client", site.address, site.queue))
+    else:
+        emitted = site.result("drives", site.queue)
+    assert emitted == ["a", {"attempt": 1}, "restart", "a", {"attempt": 2}, "z"]
+
+
+def test_a_released_test_helper_skips_time_on_this_program(program, language, packages, monkeypatch):
+    monkeypatch.setenv("PATH", str(program.parent), prepend=":")
+    path, returned = output(language, packages, *SKIPS_TIME[language]).split()
+    assert path.startswith(str(packages)) and returned == "awake"
+
+
+def interrupted_program(seed):
+    """It waits for the signal "upgraded" within a saga, which fails afterwards for odd seeds."""
+    made = Generator(random.Random(seed))
+    pause = [{"kind": "step", "name": "pauses"}, {"kind": "signal", "name": "upgraded"}]
+    block = made.node("sequence", parts=[made.sequence(2), *pause, made.sequence(1), made.node("step", fails=seed % 2)])
+    return made.node("sequence", parts=[made.node("saga", parts=[block]), made.sequence(1)])
+
+
+def test_todays_sdk_finishes_the_runs_that_a_released_one_has_begun(site, packages):
+    released = site.worker(packages=packages, grace=0)
+    programs = [interrupted_program(seed) for seed in range(PROGRAM_COUNT)]
+    runs = [site.start("generated", program) for program in programs]
+    for run, program in zip(runs, programs, strict=True):
+        for name in set(signals(program)) - {"upgraded"}:
+            run.signal(name, name)
+    held, counter, deserts = site.start("held"), site.start("counter"), site.start("deserts")
+    assert counter.update("add", 2, id="once") == 2
+    for what, count in ("pauses", PROGRAM_COUNT), ("work begins", 1), ("charge", 1):
+        site.await_effect(what, count)
+    released.send(signal.SIGTERM)
+    assert released.wait() == 0
+
+    todays = site.worker()
+    site.open_gate("work")
+    assert result(held) == todays.process.pid and site.effects(held) == ["before", "work begins", "work begins", "work ends"]
+    assert [counter.update("add", 2, id="once"), counter.update("add", 3)] == [2, 5]
+    deserts.cancel()
+    assert failure(deserts).type == "Cancelled" and site.effects(deserts)[-1] == "refund"
+    for run in runs:
+        run.signal("upgraded", "upgraded")
+    counter.signal("end")
+    running = f"TaskQueue = '{site.queue}' AND ExecutionStatus = 'Running'"
+    wait_for("all runs and their children end", lambda: not site.player(held).call("CountWorkflowExecutions", query=running).count)
+    for run, program in zip(runs, programs, strict=True):
+        entries = [entry for entry in site.ledger() if entry["id"].split("/")[0] == run.id]
+        assert {entry["pid"] for entry in entries} == {released.process.pid, todays.process.pid}
+        (judge := Judge(program, entries)).check_effects()
+        assert result(run) == judge.expected(program)
+    assert "TMPRL1100" not in released.err.text + todays.err.text

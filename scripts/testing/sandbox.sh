@@ -43,6 +43,8 @@ start() {
         groups+=("/sys/fs/cgroup/$name$path/raftoral-sandbox-$$")
         mkdir "${groups[-1]}"
         [ "$name" != cpuset ] || for file in cpuset.{cpus,mems}; do cat "${groups[-1]}/../$file" >"${groups[-1]}/$file"; done
+        # By default the whole group would get as much of a busy machine as one process outside.
+        [ ! -f "${groups[-1]}/cpu.shares" ] || echo $((8 * 1024)) >"${groups[-1]}/cpu.shares"
     done < <(hierarchies)
     (
         for path in "${groups[@]}"; do echo "$BASHPID" >"$path/cgroup.procs"; done

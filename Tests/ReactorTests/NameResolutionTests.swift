@@ -15,14 +15,16 @@ final class NameResolutionTests: LoopTestCase {
 
     func testNeitherALoopNorFilesWaitForTheResolver() throws {
         let gate = Gate()
-        let other = try EventLoop()
+        var limits = ReactorLimits()
+        limits.lookupMillisecondsMax = 50
+        let other = try EventLoop(limits: limits)
         for _ in 0..<other.limits.resolverThreadCountMax {
             other.resolverThreads.perform { gate.pass() }
         }
         var outcome: Result<any Connection, NetworkError>?
         other.network.connect(to: HostPort(host: "localhost", port: 1), timeout: .milliseconds(50)) { outcome = $0 }
         XCTAssertTrue(other.run(until: { outcome != nil }, within: .seconds(60)))
-        guard case .failure(.timedOut) = outcome else { return XCTFail("\(String(describing: outcome))") }
+        guard case .failure(.cannotResolve) = outcome else { return XCTFail("\(String(describing: outcome))") }
         var isDone = false
         other.work.perform({}, completion: { isDone = true })
         XCTAssertTrue(other.run(until: { isDone }, within: .seconds(60)))
@@ -30,6 +32,50 @@ final class NameResolutionTests: LoopTestCase {
         // Would hang here.
         other.close()
         gate.open()
+    }
+
+    private func holdUpResolver() -> Gate {
+        let gate = Gate()
+        for _ in 0..<loop.limits.resolverThreadCountMax { loop.resolverThreads.perform { gate.pass() } }
+        return gate
+    }
+
+    private func listenByName() throws -> (listener: any Listener, name: HostPort) {
+        let listener = try loop.network.listen(on: HostPort(host: "127.0.0.1", port: 0)) { $0.close() }
+        return (listener, HostPort(host: "localhost", port: listener.address.port))
+    }
+
+    func testASlowLookupDelaysAConnectionAndIsNamed() throws {
+        let (listener, name) = try listenByName()
+        defer { listener.close() }
+        let gate = holdUpResolver()
+        var reported: [String] = []
+        loop.onSlowLookup { host, _ in reported.append(host) }
+        var outcome: Result<any Connection, NetworkError>?
+        loop.network.connect(to: name, timeout: .milliseconds(NameCache.quickLookupMillisecondsMax)) { outcome = $0 }
+        wait("the lookup is slow") { loop.network.lookupNote(for: [name]).contains("DNS lookup of localhost is slow") }
+        XCTAssertTrue(outcome == nil)
+        gate.open()
+        wait("the outcome") { outcome != nil }
+        try XCTUnwrap(outcome).get().close()
+        XCTAssertEqual(reported, ["localhost"])
+    }
+
+    func testTheLastAddressServesWhileTheResolverIsSilent() throws {
+        let (listener, name) = try listenByName()
+        defer { listener.close() }
+        var found: Result<[HostPort], NetworkError>?
+        loop.network.resolve(HostPort(host: "localhost", port: 7)) { found = $0 }
+        wait("the first answer") { found != nil }
+        let gate = holdUpResolver()
+        defer { gate.open() }
+        var outcome: Result<any Connection, NetworkError>?
+        found = nil
+        loop.network.connect(to: name, timeout: .seconds(120)) { outcome = $0 }
+        loop.network.resolve(name) { found = $0 }
+        wait("the outcomes") { outcome != nil && found != nil }
+        try XCTUnwrap(outcome).get().close()
+        XCTAssertTrue(try XCTUnwrap(found).get().contains(listener.address))
     }
 
     func testNamesAreResolved() throws {

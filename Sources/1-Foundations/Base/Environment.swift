@@ -128,7 +128,8 @@ public protocol Network: AnyObject {
     /// call has returned.
     func resolve(_ address: HostPort, completion: @escaping (Result<[HostPort], NetworkError>) -> Void)
 
-    /// Resolves the name, tries its addresses in turn, and completes once, never before this call has returned.
+    /// Resolves the name, tries its addresses in turn, and completes once, never before this call has returned. The
+    /// lookup does not count toward `timeout`.
     func connect(
         to address: HostPort, timeout: Nanoseconds,
         completion: @escaping (Result<any Connection, NetworkError>) -> Void)

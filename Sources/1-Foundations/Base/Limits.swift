@@ -362,7 +362,9 @@ public struct ReactorLimits: Sendable {
     /// The longest pause between two reads from a worker that is far behind with its tasks. 0: requests are always read at once.
     public var readPauseMillisecondsMax: UInt64 = 8
     /// Threads that ask the resolver. Each may be held up by it for long.
-    public var resolverThreadCountMax = 4
+    public var resolverThreadCountMax = 16
+    /// How long a connection waits for the DNS lookup of its name. This time does not count toward its timeout.
+    public var lookupMillisecondsMax: UInt64 = 60_000
     /// Threads for the bodies of steps that run off the loop. A body that blocks keeps its thread.
     public var stepThreadCountMax = 64
     /// Workflow code that blocks the loop for this long is reported.
@@ -371,7 +373,8 @@ public struct ReactorLimits: Sendable {
     public var blockedLoopReportMilliseconds: UInt64 = 10_000
     /// Calls from other threads fail after this time on a loop that was stopped and does not run again.
     public var stoppedLoopMilliseconds: UInt64 = 5_000
-    /// How long connecting to one address may take before the next address is tried beside it (RFC 8305 §5).
+    /// How long connecting to one address may take before the next address is tried beside it (RFC 8305 §5). After a DNS
+    /// lookup has taken this long, the last addresses of the name are tried.
     public var connectStaggerMilliseconds: UInt64 = 250
     /// How long a connection that is closing waits for the other side to take bytes, and then to end its own.
     public var lingerMilliseconds: UInt64 = 5_000

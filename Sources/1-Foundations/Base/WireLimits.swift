@@ -81,7 +81,7 @@ public struct WireLimits: Sendable {
     public var abandonedCallMicroseconds: UInt64 = 20
     /// Calls of one channel that wait for a connection or for a free stream.
     public var queuedCallCountMax = 16_384
-    /// The time for one attempt to connect.
+    /// The time for one attempt to connect, without its DNS lookup. A TLS handshake gets the same time again.
     public var connectTimeoutMilliseconds: UInt64 = 5_000
     /// The first pause between attempts to connect. It doubles each time, ±20 %.
     public var reconnectBackoffMillisecondsMin: UInt64 = 50

@@ -4,12 +4,15 @@ import Glibc
 import RaftoralBase
 
 /// One `connect`: resolves the name, then tries its addresses, the next one after a while beside those that
-/// are still silent, or at once when one fails (RFC 8305). The first that answers wins.
+/// are still silent, or at once when one fails (RFC 8305). The first that answers wins. While the lookup is slow, the last
+/// addresses of the name are tried.
 final class ConnectAttempt: LoopResource {
     private let loop: EventLoop
     private let target: HostPort
     private var completion: ((Result<any Connection, NetworkError>) -> Void)?
-    private var resolution: NameResolution?
+    private var timeout: Nanoseconds = 0
+    /// Nil unless the lookup is under way.
+    private var cancelLookup: (() -> Void)?
     private var candidates: Deque<SocketAddress> = []
     private var probes: [ConnectProbe] = []
     private var failures: [String] = []
@@ -25,39 +28,46 @@ final class ConnectAttempt: LoopResource {
         self.completion = completion
     }
 
-    /// Resolves the target unless its addresses are `known`.
+    /// Resolves the target unless its addresses are `known`. The timeout counts from when the addresses are there.
     func start(timeout: Nanoseconds, known: [SocketAddress]? = nil) {
         guard loop.adopt(self) else { return }
-        deadlineTimer = loop.clock.schedule(after: timeout) { [self] in finish(.failure(.timedOut(target))) }
+        self.timeout = timeout
         // Later, because what fails at once must not complete before `connect` has returned.
         staggerTimer = loop.clock.schedule(after: 0) { [self] in
-            if let known { connect(toOneOf: known) } else { resolve() }
+            if let known = known ?? NameResolution.literal(target).map({ [$0] }) { take(known) } else { resolve() }
         }
     }
 
     func loopWillClose() { finish(.failure(.closedLocally)) }
 
     private func resolve() {
-        if let literal = NameResolution.literal(target) {
-            connect(toOneOf: [literal])
-            return
-        }
         do throws(ReactorError) {
-            resolution = try NameResolution(loop: loop, address: target) { [self] answer in
-                resolution = nil
+            cancelLookup = try loop.names.lookUp(target) { [self] answer in
+                cancelLookup = nil
                 switch answer {
-                case .success(let addresses):
-                    connect(toOneOf: addresses)
-                case .failure(let error):
-                    finish(.failure(.cannotResolve(target.host, reason: error.reason)))
+                case .success(let addresses): take(addresses)
+                case .failure(let error): finish(.failure(.cannotResolve(target.host, reason: error.reason)))
                 }
             }
         } catch {
-            finish(.failure(.cannotResolve(target.host, reason: error.reason)))
+            return finish(.failure(.cannotResolve(target.host, reason: error.reason)))
+        }
+        deadlineTimer = loop.clock.schedule(after: .milliseconds(loop.limits.lookupMillisecondsMax)) { [self] in
+            finish(.failure(.cannotResolve(target.host, reason: "no name server has answered in time")))
+        }
+        candidates = Deque(SocketAddress.interleaved(loop.names.lastAddresses(of: target)))
+        staggerTimer = loop.clock.schedule(after: .milliseconds(loop.limits.connectStaggerMilliseconds)) { [self] in
+            tryNext()
         }
     }
 
-    private func connect(toOneOf addresses: [SocketAddress]) {
+    /// The present addresses replace the last ones.
+    private func take(_ addresses: [SocketAddress]) {
+        guard completion != nil else { return }
+        deadlineTimer?.cancel()
+        deadlineTimer = loop.clock.schedule(after: timeout) { [self] in finish(.failure(.timedOut(target))) }
+        for probe in exchange(&probes, with: []) { probe.connection.close() }
+        failures = []
         candidates = Deque(SocketAddress.interleaved(addresses))
         tryNext()
     }
@@ -65,7 +75,7 @@ final class ConnectAttempt: LoopResource {
     private func tryNext() {
         staggerTimer?.cancel()
         guard let address = candidates.popFirst() else {
-            if probes.isEmpty { finish(.failure(.cannotConnect(target, reason: failureReason))) }
+            if probes.isEmpty, cancelLookup == nil { finish(.failure(.cannotConnect(target, reason: failureReason))) }
             return
         }
         let stagger = Nanoseconds.milliseconds(loop.limits.connectStaggerMilliseconds)
@@ -78,7 +88,7 @@ final class ConnectAttempt: LoopResource {
     }
 
     private func probeDidEnd(_ probe: ConnectProbe, _ status: Int32) {
-        guard completion != nil else { return }
+        guard probes.contains(where: { $0 === probe }) else { return }
         probes.removeAll { $0 === probe }
         if status == 0 {
             finish(.success(probe.connection))
@@ -100,7 +110,7 @@ final class ConnectAttempt: LoopResource {
         self.completion = nil
         deadlineTimer?.cancel()
         staggerTimer?.cancel()
-        resolution?.cancel()
+        cancelLookup.take()?()
         for probe in probes { probe.connection.close() }
         probes = []
         loop.release(self)

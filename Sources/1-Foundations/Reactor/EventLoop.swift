@@ -58,6 +58,7 @@ public final class EventLoop: @unchecked Sendable {
     let workThreads: WorkThreads
     /// Apart, so that a resolver that says nothing holds up no files.
     let resolverThreads: WorkThreads
+    private(set) lazy var names = NameCache(loop: self)
     private let stepThreads: StepThreads
 
     private enum Phase { case open, closing, closed }
@@ -347,6 +348,7 @@ public final class EventLoop: @unchecked Sendable {
             }
             workThreads.end()
             resolverThreads.abandon()
+            names.close()
             stepThreads.end()
             // Once the inbox is closed, other threads release what they have here by themselves.
             dropWaiting()

@@ -29,11 +29,22 @@ final class LoopNetwork: Network {
             _ = loop.clock.schedule(after: 0) { completion(.success([address])) }
             return
         }
+        func complete(_ answer: NameResolution.Answer) {
+            completion(
+                answer.map { SocketAddress.interleaved($0).map(\.hostPort) }
+                    .mapError { .cannotResolve(address.host, reason: $0.reason) })
+        }
         do throws(ReactorError) {
-            _ = try NameResolution(loop: loop, address: address) { answer in
-                completion(
-                    answer.map { SocketAddress.interleaved($0).map(\.hostPort) }
-                        .mapError { .cannotResolve(address.host, reason: $0.reason) })
+            var patience: (any ScheduledTimer)?
+            let cancel = try loop.names.lookUp(address) { answer in
+                patience?.cancel()
+                complete(answer)
+            }
+            let last = loop.names.lastAddresses(of: address)
+            guard !last.isEmpty else { return }
+            patience = loop.clock.schedule(after: .milliseconds(loop.limits.connectStaggerMilliseconds)) {
+                cancel()
+                complete(.success(last))
             }
         } catch {
             let reason = error.reason
@@ -50,6 +61,10 @@ final class LoopNetwork: Network {
     ) {
         ConnectAttempt(loop: loop, target: address, completion: completion).start(timeout: timeout)
     }
+}
+
+extension LoopNetwork: LookupReporting {
+    func slowness(ofLookup host: String) -> String? { loop.names.slowness(of: host) }
 }
 
 extension NameResolution {

@@ -28,6 +28,9 @@ final class NameResolution: LoopResource {
         loop.perform(item, on: threads ?? loop.resolverThreads)
     }
 
+    /// A thread is asking, so that cancelling would save nothing.
+    var hasBegun: Bool { question.hasBegun.load(ordering: .relaxed) }
+
     func cancel() {
         completion = nil
         question.isWanted.store(false, ordering: .relaxed)
@@ -48,12 +51,14 @@ final class NameResolution: LoopResource {
         // Unchecked, because `answer` is written before the item ends and read after that.
         let address: HostPort
         let isWanted = Atomic(true)
+        let hasBegun = Atomic(false)
         var answer: Answer?
 
         init(_ address: HostPort) { self.address = address }
 
         func ask() {
             guard isWanted.load(ordering: .relaxed) else { return }
+            hasBegun.store(true, ordering: .relaxed)
             // A call that waits needs a loop, too, and the true one belongs to another thread.
             let own = UnsafeMutablePointer<uv_loop_t>.allocate(capacity: 1)
             own.initialize(to: uv_loop_t())

@@ -135,7 +135,8 @@ public final class ClusterChannel {
         call.timer = environment.clock.schedule(after: deadline - min(deadline, environment.clock.now)) { [self] in
             guard waiting.removeValue(forKey: number) != nil else { return }
             let names = peers.map(\.description).joined(separator: ", ")
-            call.end(GRPCStatus(.deadlineExceeded, "\(names): no node has answered, or no name was resolved, in time"))
+            let text = "\(names): no node has answered, or no name was resolved, in time"
+            call.end(GRPCStatus(.deadlineExceeded, text + environment.network.lookupNote(for: peers)))
         }
     }
 

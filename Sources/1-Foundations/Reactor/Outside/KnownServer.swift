@@ -44,7 +44,8 @@ final class KnownServer {
 
     func cancel(for call: AnyObject) {
         waiters[ObjectIdentifier(call)] = nil
-        if waiters.isEmpty, hosts.isEmpty { close() }
+        // A late answer serves the next call, which would otherwise time out like this one.
+        if waiters.isEmpty, hosts.isEmpty, resolution?.hasBegun != true { close() }
     }
 
     func close() {

@@ -90,7 +90,7 @@ public class ClientCall: HTTP2Stream {
     }
 
     override final func timerFired() {
-        fail(GRPCStatus(.deadlineExceeded, "no answer before the deadline"))
+        fail(GRPCStatus(.deadlineExceeded, "no answer before the deadline\(channel?.lookupNote ?? "")"))
     }
 
     override final func ended(_ closure: Closure) {

@@ -147,6 +147,9 @@ public final class GRPCChannel {
         if let deadline = call.deadline, !call.isEnded { context.timers.set(call, at: deadline) }
     }
 
+    /// For a call that has timed out. It is empty unless the channel waits for a slow DNS lookup.
+    var lookupNote: String { state == .connecting ? network.lookupNote(for: [target]) : "" }
+
     private var unavailable: GRPCStatus {
         switch phase {
         case .closed: GRPCStatus(.unavailable, "\(target): the channel is closed")
@@ -291,7 +294,7 @@ public final class GRPCChannel {
         case .failure(let error):
             // Only a connection that was made can break.
             let cause: GRPCStatus.Cause = if case .broken = error { .handshake } else { .connection }
-            attemptFailed(cause, "cannot connect to \(target): \(error)")
+            attemptFailed(cause, "cannot connect to \(target): \(error)\(network.lookupNote(for: [target]))")
         case .success(let transport):
             guard let connection = try? ClientConnection(transport, channel: self) else {
                 transport.close()

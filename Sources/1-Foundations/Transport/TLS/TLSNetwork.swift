@@ -167,14 +167,12 @@ public final class TLSNetwork: Network {
         completion: @escaping (Result<any Connection, NetworkError>) -> Void
     ) {
         guard let client else { return inner.connect(to: address, timeout: timeout, completion: completion) }
-        let start = clock.now
         inner.connect(to: address, timeout: timeout) { [weak self] result in
             guard let self else { return completion(.failure(.closedLocally)) }
             switch result {
             case .failure(let error): completion(.failure(error))
-            case .success(let transport):
-                let left = timeout - min(timeout, clock.now - start)
-                secure(transport, client, address, timeout: left, completion)
+            // The time so far may have been that of a slow lookup.
+            case .success(let transport): secure(transport, client, address, timeout: timeout, completion)
             }
         }
     }
@@ -192,5 +190,11 @@ public final class TLSNetwork: Network {
             return completion(
                 .failure(.cannotConnect(address, reason: "TLS: no memory, or \(address.host) is no name")))
         }
+    }
+}
+
+extension TLSNetwork: LookupReporting {
+    package func slowness(ofLookup host: String) -> String? {
+        (inner as? any LookupReporting)?.slowness(ofLookup: host)
     }
 }

@@ -65,6 +65,9 @@ package struct Method: Sendable {
         case peer
     }
 
+    /// Names the member that is to answer, in a call that concerns one node.
+    package static let memberHeader: StaticString = "raftoral-member"
+
     /// `/package.Service/Method`
     package let path: String
     package let role: Role

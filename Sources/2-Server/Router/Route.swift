@@ -27,6 +27,7 @@ package final class Route<Request: MethodRequest> {
     let countsForQuota: Bool
     /// Unlike Temporal's API, it can name a run without its workflow id.
     let isOwnAPI: Bool
+    let isRelayable: Bool
     let handler: (any ServiceCall, Request) -> Void
     /// Runs on each node that the call passes, before it is forwarded or handled. False: the call has its answer.
     package var screen: ((any ServiceCall, Request) -> Bool)?
@@ -48,6 +49,7 @@ package final class Route<Request: MethodRequest> {
         needsLease = method.needsLease
         (kind, countsForQuota) = (method.loadKind, method.countsForQuota)
         isOwnAPI = !method.path.hasPrefix("/temporal.")
+        isRelayable = MemberRelay.paths.contains(method.path)
         if method.node == .leader, !isOwnAPI {
             timeoutMilliseconds = TimedCall.timeoutMillisecondsDefault
         }

@@ -16,7 +16,7 @@ extension Router {
             return groups.server.receive(call, forwarded, routing, route, self)
         }
         let call = RelayedCall(call, id: forwarded.callID, copy: forwarded.copy, isForwarded: true)
-        guard let route, route.method.node == .leader else {
+        guard let route, route.method.node == .leader || MemberRelay.paths.contains(route.method.path) else {
             return call.fail(.unimplemented, "\(forwarded.method.prefix(256)) is answered by every node")
         }
         do {

@@ -58,6 +58,7 @@ package final class Router {
     package let server: GRPCServer
     package let answers: AnswerGate
     package let admission: Admission
+    package let relay: MemberRelay
     private var access: AccessControl?
     let group: any RoutedGroup
     let environment: Environment
@@ -86,6 +87,7 @@ package final class Router {
         answers = AnswerGate(clock: environment.clock, patience: .milliseconds(limits.node.proposalTimeoutMilliseconds))
         admission = Admission(clock: environment.clock, limits: limits)
         leaderChannels = ChannelPool(clusterID: group.clusterID, environment: environment, limits: limits.peerWire)
+        relay = MemberRelay(clusterID: group.clusterID, environment: environment, limits: limits.peerWire)
         forwarding = ForwardingWatch(group, leaderChannels, limits)
         serve { [unowned self] (call, forwarded: ForwardedCall) in receive(call, forwarded: forwarded) }
     }
@@ -159,6 +161,7 @@ package final class Router {
         if access != nil, let refusal = refusal(of: call, route.method, in: request.requestedNamespace) {
             return call.fail(refusal)
         }
+        if route.isRelayable, relay.passOn(call, route.method.path, { request.encoded() }) { return }
         let leavesForGroup = isAmongGroups && route.method.group != .own
         if !leavesForGroup, route.countsForQuota, !call.isRepeated,
             !admission.tenants.charge(call, to: request.namespaceName)
@@ -383,6 +386,7 @@ package final class Router {
         answers.close()
         groups?.close()
         leaderChannels.close()
+        relay.close()
     }
 }
 

@@ -51,11 +51,12 @@ struct BackupWriter {
     }
 
     /// Gives `body` the nodes that have all of the backup. Returns false if it needs several groups.
-    private func withNodes(_ body: ([HostPort]) async throws(ClientFailure) -> Void) async throws(ClientFailure) -> Bool
+    private func withNodes(_ body: ([NodeRoute]) async throws(ClientFailure) -> Void) async throws(ClientFailure)
+        -> Bool
     {
         if group == nil {
             do throws(ClientFailure) {
-                try await body(options.address.addresses)
+                try await body(options.address.addresses.map { NodeRoute($0) })
                 return true
             } catch {
                 guard error.code == .failedPrecondition else { throw error }
@@ -63,7 +64,7 @@ struct BackupWriter {
         }
         let state = try await membership()
         guard group != nil || state.workflowGroups.count == 1 else { return false }
-        try await body(try addresses(of: group ?? .firstWorkflows, in: state))
+        try await body(try await routes(to: group ?? .firstWorkflows, in: state))
         return true
     }
 
@@ -76,11 +77,17 @@ struct BackupWriter {
     }
 
     /// Those of --address come first.
-    func addresses(of group: GroupID, in state: MembershipState) throws(ClientFailure) -> [HostPort] {
+    func routes(to group: GroupID, in state: MembershipState) async throws(ClientFailure) -> [NodeRoute] {
         guard state.workflowGroups.contains(group) else {
             throw ClientFailure("there is no workflow group \(group)\n  • 'raftoral group list' lists them.", .notFound)
         }
-        let (all, given) = (state.members(of: group).compactMap { HostPort($0.address) }, options.address.addresses)
+        var all: [NodeRoute] = []
+        for member in state.members(of: group) {
+            if let route = await firstOpen(of: client.routes(to: member.nodeID, at: member.address)) {
+                all.append(route)
+            }
+        }
+        let given = options.address.addresses.map { NodeRoute($0) }
         guard !all.isEmpty else {
             throw ClientFailure(
                 "group \(group) awaits its first node\n  • Restore or recover it first, or save another group with --only-group.",
@@ -89,15 +96,28 @@ struct BackupWriter {
         return given.filter { all.contains($0) } + all.filter { !given.contains($0) }
     }
 
-    private func write(from nodes: [HostPort]) async throws(ClientFailure) {
-        var addresses = nodes[...]
+    /// The first route on which a node responds, or else the first of all. A role for backups may not ask for the status.
+    private func firstOpen(of routes: [NodeRoute]) async -> NodeRoute? {
+        for route in routes where routes.count > 1 {
+            do throws(ClientFailure) {
+                _ = try await client.call(GetBackupProgressRequest(), by: route, timeout: client.probeTimeout)
+                return route
+            } catch {
+                if error.exit != .unavailable { return route }
+            }
+        }
+        return routes.first
+    }
+
+    private func write(from nodes: [NodeRoute]) async throws(ClientFailure) {
+        var routes = nodes[...]
         while true {
-            let download = try await begin(at: &addresses, acceptsHeadLast: true)
+            let download = try await begin(by: &routes, acceptsHeadLast: true)
             do throws(ClientFailure) { try await save(download, to: out) } catch {
                 await download.end()
                 // A node may find damage in its store only while it sends the backup.
-                guard error.code != nil, let next = addresses.first else { throw error }
-                Console.error("the backup from \(download.address) has failed, trying \(next): \(error.text)")
+                guard error.code != nil, let next = routes.first else { throw error }
+                Console.error("the backup from \(download.route) has failed, trying \(next): \(error.text)")
                 continue
             }
             await download.end()
@@ -109,7 +129,7 @@ struct BackupWriter {
         async throws(ClientFailure)
     {
         let progress = CopyProgress(
-            at: download.address, of: download.group, environment: try await client.signedInEnvironment())
+            by: download.route, of: download.group, environment: try await client.signedInEnvironment())
         defer { progress.stop() }
         let file = try await onDisk { [disk = client.environment.disk] () throws(StorageError) in
             try IncomingFile(path, disk: disk)
@@ -143,9 +163,9 @@ struct BackupWriter {
         }
     }
 
-    private func stream(from nodes: [HostPort]) async throws(ClientFailure) {
-        var addresses = nodes[...]
-        let download = try await begin(at: &addresses, acceptsHeadLast: false)
+    private func stream(from nodes: [NodeRoute]) async throws(ClientFailure) {
+        var routes = nodes[...]
+        let download = try await begin(by: &routes, acceptsHeadLast: false)
         while let piece = try await download.next() {
             // The loop keeps the connection alive while a slow reader blocks the write.
             let code = await client.environment.work.run {
@@ -163,7 +183,8 @@ struct BackupWriter {
 
     func summary(_ download: BackupDownload) -> String {
         "\(download.byteCount) bytes, everything up to entry \(download.begun.appliedIndex) "
-            + "of group \(download.group ?? .firstWorkflows), from node \(download.begun.nodeID) at \(download.address)"
+            + "of group \(download.group ?? .firstWorkflows), from node \(download.begun.nodeID) "
+            + "\(download.route.member == nil ? "at" : "through") \(download.route.entry)"
     }
 
     func view(_ download: BackupDownload, file: String) -> BackupView {
@@ -181,14 +202,14 @@ struct BackupWriter {
     }
 
     /// From the first node that makes one. It has all the time that it needs.
-    private func begin(at addresses: inout ArraySlice<HostPort>, acceptsHeadLast: Bool) async throws(ClientFailure)
+    private func begin(by routes: inout ArraySlice<NodeRoute>, acceptsHeadLast: Bool) async throws(ClientFailure)
         -> BackupDownload
     {
         var last: ClientFailure?
-        while let address = addresses.popFirst() {
+        while let route = routes.popFirst() {
             do throws(ClientFailure) {
                 return try await begin(
-                    BeginBackupRequest(acceptsHeadLast: acceptsHeadLast, groupID: group ?? 0), at: address)
+                    BeginBackupRequest(acceptsHeadLast: acceptsHeadLast, groupID: group ?? 0), by: route)
             } catch {
                 if error.code == .failedPrecondition { throw error }
                 last = error
@@ -197,12 +218,12 @@ struct BackupWriter {
         throw last ?? ClientFailure("no address is given")
     }
 
-    func begin(_ request: BeginBackupRequest, at address: HostPort) async throws(ClientFailure) -> BackupDownload {
+    func begin(_ request: BeginBackupRequest, by route: NodeRoute) async throws(ClientFailure) -> BackupDownload {
         let group = request.groupID == 0 ? nil : request.groupID
-        let progress = CopyProgress(at: address, of: group, environment: client.environment)
+        let progress = CopyProgress(by: route, of: group, environment: client.environment)
         defer { progress.stop() }
-        let begun = try await client.call(request, at: address, timeout: 86_400)
-        return BackupDownload(begun, of: group, from: address, client: client)
+        let begun = try await client.call(request, by: route, timeout: 86_400)
+        return BackupDownload(begun, of: group, by: route, client: client)
     }
 
     /// The loop receives the next pieces meanwhile.

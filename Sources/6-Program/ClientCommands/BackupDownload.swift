@@ -9,7 +9,7 @@ final class BackupDownload {
     let begun: BeginBackupResponse
     /// Nil: the whole cluster.
     let group: GroupID?
-    let address: HostPort
+    let route: NodeRoute
     private(set) var byteCount: UInt64 = 0
     private let client: ClusterClient
     private var connection: (node: NodeClient, pieces: ReadAhead<ReadBackupResponse>, credentials: [String])?
@@ -17,8 +17,8 @@ final class BackupDownload {
     private var isComplete = false
     private var shownTenth: UInt64?
 
-    init(_ begun: BeginBackupResponse, of group: GroupID?, from address: HostPort, client: ClusterClient) {
-        (self.begun, self.group, self.address, self.client) = (begun, group, address, client)
+    init(_ begun: BeginBackupResponse, of group: GroupID?, by route: NodeRoute, client: ClusterClient) {
+        (self.begun, self.group, self.route, self.client) = (begun, group, route, client)
     }
 
     /// Returns nil after the last piece. A stream cannot be taken back, so a wrong backup never yields its last piece.
@@ -44,7 +44,7 @@ final class BackupDownload {
     func end() async {
         connection.take()?.node.close()
         _ = try? await client.call(
-            EndBackupRequest(backupID: begun.backupID), at: address, timeout: client.options.timeout)
+            EndBackupRequest(backupID: begun.backupID), by: route, timeout: client.options.timeout)
     }
 
     /// Without the final size, `CopyProgress` shows how far the node is.
@@ -64,7 +64,7 @@ final class BackupDownload {
             case .success(let piece): return piece
             case .failure(let status):
                 let failure = ClientFailure(
-                    status, at: [address], method: ClusterServicePath.readBackup,
+                    status, at: [route.entry], method: ClusterServicePath.readBackup,
                     isCleartext: !client.options.security.isTLS)
                 attempt += 1
                 // A token may have expired since an early request, or the link has become too slow for so many of them.
@@ -89,7 +89,7 @@ final class BackupDownload {
         limits.streamWindowByteCount = Int32(limits.messageByteCountMax)
         limits.connectionWindowByteCount = Int32(limits.inboundByteCountPerConnectionMax)
         let node = NodeClient(
-            environment: environment, limits: limits, target: address,
+            environment: route.applied(to: environment), limits: limits, target: route.entry,
             random: SeededRandom(seed: environment.randomSeed))
         let (id, timeout) = (begun.backupID, Nanoseconds.seconds(client.options.timeout))
         let pieces = ReadAhead<ReadBackupResponse>(

@@ -114,7 +114,21 @@ package struct ClusterClient {
     package func call<Request: MethodRequest>(
         _ request: Request, at address: HostPort, timeout: UInt64
     ) async throws(ClientFailure) -> Request.Answer {
-        let environment = try await signedInEnvironment()
+        try await call(request, by: NodeRoute(address), timeout: timeout)
+    }
+
+    func call<Request: MethodRequest>(
+        _ request: Request, by route: NodeRoute, timeout: UInt64
+    ) async throws(ClientFailure) -> Request.Answer {
+        let (environment, address) = (route.applied(to: try await signedInEnvironment()), route.entry)
+        // There are other routes to a member, but none to a node of --address.
+        if options.address.addresses.contains(address) {
+            await completed { (done: @escaping (()) -> Void) in
+                environment.network.afterLookup(of: address, within: .seconds(options.timeout), on: environment.clock) {
+                    done(())
+                }
+            }
+        }
         let client = NodeClient(
             environment: environment, limits: Limits().wire, target: address,
             random: SeededRandom(seed: environment.randomSeed))

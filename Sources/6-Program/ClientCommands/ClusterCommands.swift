@@ -58,11 +58,7 @@ package enum ClusterCommands {
             of member: ClusterMember, _ asked: ClusterStatusResponse, _ client: ClusterClient
         ) async -> ClusterStatusResponse? {
             if member.nodeID == asked.nodeID { return asked }
-            guard let address = HostPort(member.address) else { return nil }
-            let own = try? await client.call(
-                ClusterStatusRequest(), at: address, timeout: min(2, client.options.timeout))
-            // Another node may have taken the address.
-            return own?.nodeID == member.nodeID && own?.clusterID == asked.clusterID ? own : nil
+            return await client.find(member.nodeID, at: member.address, in: asked.clusterID)?.status
         }
 
         private func row(

@@ -11,11 +11,11 @@ final class CopyProgress {
     private var isStopped = false
     private var shownPercent = -1
 
-    init(at address: HostPort, of group: GroupID?, environment: Environment) {
+    init(by route: NodeRoute, of group: GroupID?, environment: Environment) {
         subject = group.map { "the node of group \($0)" } ?? "the node"
         clock = environment.clock
         node = NodeClient(
-            environment: environment, limits: Limits().wire, target: address,
+            environment: route.applied(to: environment), limits: Limits().wire, target: route.entry,
             random: SeededRandom(seed: environment.randomSeed))
         askLater()
     }

@@ -14,13 +14,13 @@ final class GroupBackups {
 
     private final class Part {
         let group: GroupID
-        let address: HostPort
+        let route: NodeRoute
         /// The group's time, less this process's monotonic clock.
         let offsetMilliseconds: Int64
         var download: BackupDownload?
 
-        init(group: GroupID, address: HostPort, offsetMilliseconds: Int64) {
-            (self.group, self.address, self.offsetMilliseconds) = (group, address, offsetMilliseconds)
+        init(group: GroupID, route: NodeRoute, offsetMilliseconds: Int64) {
+            (self.group, self.route, self.offsetMilliseconds) = (group, route, offsetMilliseconds)
         }
     }
 
@@ -32,7 +32,7 @@ final class GroupBackups {
     }
 
     private let writer: BackupWriter
-    private var failedNodes: Set<HostPort> = []
+    private var failedNodes: Set<NodeRoute> = []
     /// The first one of the present attempt. It ends the other downloads.
     private var failure: ClientFailure?
 
@@ -71,20 +71,22 @@ final class GroupBackups {
 
     /// Prefers a node of --address, then a follower.
     private func choosePart(of group: GroupID, in membership: MembershipState) async throws(ClientFailure) -> Part {
-        let all = try writer.addresses(of: group, in: membership)
+        let all = try await writer.routes(to: group, in: membership)
         let untried = all.filter { !failedNodes.contains($0) }
         let deadline = client.environment.clock.now + .seconds(client.options.timeout)
         var last = ClientFailure("")
         repeat {
             var leader: Part?
-            for address in untried + all.filter({ failedNodes.contains($0) })
-            where leader == nil || untried.contains(address) {
+            for route in untried + all.filter({ failedNodes.contains($0) })
+            where leader == nil || untried.contains(route) {
                 do throws(ClientFailure) {
                     let plan = try await client.call(
-                        PlanBackupRequest(groupID: group), at: address, timeout: client.options.timeout)
+                        PlanBackupRequest(groupID: group), by: route, timeout: client.options.timeout)
                     let part = Part(
-                        group: group, address: address, offsetMilliseconds: plan.milliseconds &- nowMilliseconds)
-                    if !plan.isLeader || client.options.address.addresses.contains(address) { return part }
+                        group: group, route: route, offsetMilliseconds: plan.milliseconds &- nowMilliseconds)
+                    if !plan.isLeader || client.options.address.addresses.contains(where: { NodeRoute($0) == route }) {
+                        return part
+                    }
                     leader = part
                 } catch {
                     last = error
@@ -131,11 +133,11 @@ final class GroupBackups {
         let request = BeginBackupRequest(
             acceptsHeadLast: true, groupID: part.group, cutMilliseconds: manifest.milliseconds)
         do throws(ClientFailure) {
-            let download = try await writer.begin(request, at: part.address)
+            let download = try await writer.begin(request, by: part.route)
             part.download = download
             try await writer.save(download, to: manifest.stagedPath(of: part.group, in: folder)) { self.failure }
         } catch {
-            if failure == nil, error.code != .aborted { failedNodes.insert(part.address) }
+            if failure == nil, error.code != .aborted { failedNodes.insert(part.route) }
             failure = failure ?? error
         }
         await part.download?.end()

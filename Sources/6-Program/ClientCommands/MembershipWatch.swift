@@ -37,10 +37,11 @@ struct MembershipWatch {
     /// By group; without those that have no leader now. Of two that both say so, the one of the later term.
     ///
     /// The nodes' names for each other may mean nothing to this machine: the addresses that the command was given count as
-    /// well, and when no leader can be reached, what the others say of it. `visit` sees the answer of each node.
+    /// well, and a leader that cannot be reached is asked through another node. If that fails too, what the others say of it
+    /// counts. `visit` sees the answer of each node.
     func views(_ visit: (ClusterStatusResponse) -> Void = { _ in }) async -> [GroupID: GroupView] {
         var views: [GroupID: GroupView] = [:]
-        var others: [ClusterStatusResponse] = []
+        var others: [(address: HostPort, status: ClusterStatusResponse)] = []
         var seen: Set<HostPort> = []
         let given = client.options.address.addresses
         let known = members.compactMap { HostPort($0.address) }
@@ -49,7 +50,7 @@ struct MembershipWatch {
                 let status = try? await client.call(
                     ClusterStatusRequest(allGroups: isDivided), at: address, timeout: min(5, client.options.timeout))
             else { continue }
-            others.append(status)
+            others.append((address, status))
             visit(status)
             for group in status.groups where group.role == .leader {
                 if let known = views[group.groupID], known.status.term > group.term { continue }
@@ -60,10 +61,16 @@ struct MembershipWatch {
             if views.count == status.groups.count, isComplete { break }
             if isDivided, views[.membership] != nil { break }
         }
-        for status in others {
+        for (address, status) in others {
             for group in status.groups where views[group.groupID] == nil && group.leaderNodeID != .none {
                 let leader = status.members.first { $0.nodeID == group.leaderNodeID }
-                views[group.groupID] = GroupView(status: group, isLeaders: false, leaderAddress: leader?.address ?? "?")
+                let relayed = try? await client.call(
+                    ClusterStatusRequest(), by: NodeRoute(address, to: group.leaderNodeID), timeout: client.probeTimeout
+                )
+                if let relayed { visit(relayed) }
+                let own = relayed?.groups.first { $0.groupID == group.groupID && $0.role == .leader }
+                views[group.groupID] = GroupView(
+                    status: own ?? group, isLeaders: own != nil, leaderAddress: leader?.address ?? "?")
             }
         }
         return views

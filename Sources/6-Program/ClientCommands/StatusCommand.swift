@@ -36,10 +36,9 @@ package struct StatusCommand: ClientCommand {
         guard first.cluster.lacksMajority else { return first }
         let (asked, seen) = (first.cluster.answeringNodeID, first.cluster.verdict)
         for node in first.cluster.nodes.filter({ !$0.answers }).prefix(Self.secondOpinionCountMax) {
-            guard let address = HostPort(node.address),
-                let own = try? await client.call(ClusterStatusRequest(), at: address, timeout: 1),
-                own.clusterID == first.cluster.clusterID,
-                own.nodeID == node.nodeID
+            // Not through the asked node, which does not reach it.
+            let routes = client.routes(to: node.nodeID, at: node.address).map { NodeRoute($0.entry) }
+            guard let (route, own) = await client.find(node.nodeID, in: first.cluster.clusterID, by: routes, timeout: 1)
             else { continue }
             guard own.members.contains(where: { $0.nodeID == asked }) else {
                 first.cluster.notes = [
@@ -47,7 +46,7 @@ package struct StatusCommand: ClientCommand {
                 ]
                 return first
             }
-            if let other = try? await client.call(request, at: address, timeout: options.timeout),
+            if let other = try? await client.call(request, by: route, timeout: options.timeout),
                 !other.cluster.lacksMajority
             {
                 return other
@@ -55,7 +54,7 @@ package struct StatusCommand: ClientCommand {
             first.cluster.verdict =
                 "The nodes are cut off from each other. Node \(asked) sees this: \(seen)"
             first.cluster.notes = [
-                "Node \(node.nodeID) runs at \(address), but node \(asked) does not reach it: repair the network between them."
+                "Node \(node.nodeID) runs at \(node.address), but node \(asked) does not reach it: repair the network between them."
             ]
         }
         return first

@@ -13,9 +13,23 @@ extension ClusterCommands {
                 """)
         @Include var options: ClientOptions
 
+        private struct Member {
+            let nodeID: NodeID
+            let group: GroupID
+            /// Nil: its address is not valid.
+            let route: NodeRoute?
+        }
+
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let members = try await client.call(ClusterStatusRequest()).members
-            let groups = Set(members.map(\.group)).ordered()
+            let status = try await client.call(ClusterStatusRequest())
+            var members: [Member] = []
+            for member in status.members where member.group != .spare {
+                // The failure on the direct route says best why a member is not compared.
+                let found = await client.find(member.nodeID, at: member.address, in: status.clusterID)
+                let route = found?.route ?? HostPort(member.address).map { NodeRoute($0) }
+                members.append(Member(nodeID: member.nodeID, group: member.group, route: route))
+            }
+            let groups = Set(status.members.map(\.group)).ordered()
             guard groups.contains(where: { $0 != .firstWorkflows }) else {
                 try report([try await compare(members, of: nil, client)])
                 return try await checkCoverage(client)
@@ -54,13 +68,13 @@ extension ClusterCommands {
         }
 
         /// Only a node of the group can propose to it.
-        private func begin(_ request: BeginVerifyRequest, at members: [ClusterMember], _ client: ClusterClient)
+        private func begin(_ request: BeginVerifyRequest, at members: [Member], _ client: ClusterClient)
             async throws(ClientFailure) -> BeginVerifyResponse
         {
             var last = ClientFailure("it has no valid address")
-            for address in members.compactMap({ HostPort($0.address) }) {
+            for route in members.compactMap(\.route) {
                 do throws(ClientFailure) {
-                    return try await client.call(request, at: address, timeout: options.timeout)
+                    return try await client.call(request, by: route, timeout: options.timeout)
                 } catch {
                     last = error
                 }
@@ -69,7 +83,7 @@ extension ClusterCommands {
         }
 
         /// - Parameter group: nil if all nodes are in group 1.
-        private func compare(_ all: [ClusterMember], of group: GroupID?, _ client: ClusterClient)
+        private func compare(_ all: [Member], of group: GroupID?, _ client: ClusterClient)
             async throws(ClientFailure) -> ReplicaComparison
         {
             var (members, comparison) = (all, ReplicaComparison(group: group?.rawValue))
@@ -104,15 +118,15 @@ extension ClusterCommands {
             return comparison
         }
 
-        private func checksums(_ id: UInt64, of member: ClusterMember, _ client: ClusterClient)
+        private func checksums(_ id: UInt64, of member: Member, _ client: ClusterClient)
             async throws(ClientFailure) -> GetChecksumsResponse
         {
-            guard let address = HostPort(member.address) else { throw ClientFailure("it has no valid address") }
+            guard let route = member.route else { throw ClientFailure("it has no valid address") }
             let clock = client.environment.clock
             let start = clock.now
             repeat {
                 let part = try await client.call(
-                    GetChecksumsRequest(verifyID: id), at: address, timeout: options.timeout)
+                    GetChecksumsRequest(verifyID: id), by: route, timeout: options.timeout)
                 guard part.nodeID == member.nodeID else { throw ClientFailure("node \(part.nodeID) has its address") }
                 if part.appliedIndex > 0 { return part }
                 await client.pause(.milliseconds(50))

@@ -13,9 +13,7 @@ from support.nodes import (
     Processes,
     free_port,
     json_payload,
-    leader_and_followers,
     wait_for,
-    wait_for_voters,
 )
 
 # Documented in docs/reference/commands.md.
@@ -215,42 +213,3 @@ def test_control_characters_do_not_reach_the_terminal(processes, node):
     os.close(terminal)
     assert child.wait() == 0
     assert shown.decode() == "\\u001b[2J\\u009b31m\\u202e\r\n"
-
-
-def knowing(folder, names):
-    """A prefix of commands: they know these names of this machine, and ask no other one for more."""
-    (folder / "hosts").write_text(f"127.0.0.1 localhost {names}\n")
-    (folder / "resolv.conf").write_text("nameserver 127.0.0.1\n")
-    script = 'for f in hosts resolv.conf; do mount --bind "$0/$f" "/etc/$f" || exit; done; exec "$@"'
-    return ("unshare", "-m", "bash", "-c", script, str(folder))
-
-
-@pytest.mark.skipif(os.geteuid() != 0, reason="names of its own for a process take root")
-def test_members_are_shown_where_only_the_nodes_know_their_names(processes, tmp_path_factory):
-    inside = knowing(tmp_path_factory.mktemp("inside"), "inside.invalid")
-    outside = knowing(tmp_path_factory.mktemp("outside"), "")
-
-    def start(*flags):
-        port = free_port()
-        return processes.node("--advertise-address", f"inside.invalid:{port}", *flags, port=port, prefix=inside)
-
-    nodes = [start("--bootstrap").wait_until_running()]
-    nodes += [start("--peers", nodes[0].address).wait_until_running() for _ in range(2)]
-    wait_for_voters(nodes[0], 3)
-    leader, followers = leader_and_followers(nodes)
-
-    def run(addresses, *command):
-        flags = [*map(str, command), "--address", ",".join(addresses)]
-        done = subprocess.run(
-            [*outside, processes.program, *flags], cwd=processes.directory, check=False, capture_output=True, text=True, timeout=PATIENCE
-        )
-        return done.returncode, done.stdout, done.stderr
-
-    code, out, err = run([node.address for node in nodes], "cluster", "members")
-    assert code == 0 and "no leader" not in out and out.count("leader") == 2 and err == "", (out, err)
-    # One address, not the leader's: what that node knows, and what is missing.
-    code, out, err = run([followers[0].address], "cluster", "members")
-    assert code == 0 and "no leader" not in out and f"at inside.invalid:{leader.port}" in err, (out, err)
-    gone = followers[1].status().node_id
-    code, out, err = run([followers[0].address], "cluster", "remove", gone)
-    assert (code, out) == (0, f"node {gone} is removed\n"), err

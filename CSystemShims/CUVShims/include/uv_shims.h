@@ -49,3 +49,13 @@ void raftoral_take_wake(int descriptor);
 /// A datagram socket of the Unix domain that never blocks; -1 and errno when there is none. Swift finds the constants for it only
 /// for some orders in which Glibc and libuv are imported.
 int raftoral_open_local_datagrams(void);
+
+/// Makes PID 1 exit at SIGINT, SIGTERM, SIGHUP and SIGQUIT. The kernel drops the signals for which that process has no handler.
+void raftoral_end_first_process_at_signals(void);
+
+/// Does that again, if it was asked for: libuv resets a signal to its default action when it stops watching it.
+void raftoral_restore_signals(void);
+
+/// At SIGILL, SIGSEGV and the like, writes a line that begins with `program` and a backtrace to standard error. The former action
+/// of the signal follows.
+void raftoral_report_crashes(const char *_Nonnull program);

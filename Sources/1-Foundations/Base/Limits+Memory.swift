@@ -1,9 +1,18 @@
 extension Limits {
+    /// The program, the entries on their way and the batches of the store do not shrink.
+    private static let fixedByteCount = memoryByteCountMin / 4 * 3
+
+    /// The memory for which the cache of runs is sized, in whole MiB: the inverse of `fit`.
+    package var memoryByteCount: Int {
+        let share = Double(workflow.cacheByteCountMax) / Double(WorkflowLimits().cacheByteCountMax)
+        let bytes = Double(Self.fixedByteCount) + share * Double(Self.memoryByteCountDefault - Self.fixedByteCount)
+        return Int((min(max(bytes, 0), 0x1p60) / 0x1p20).rounded()) << 20
+    }
+
     /// Sizes the caches for a node that is to take about so much memory, at least `memoryByteCountMin`.
     public mutating func fit(memoryByteCount: Int) {
         let defaults = Limits()
-        // The program, the entries on their way and the batches of the store do not shrink.
-        let fixed = Self.memoryByteCountMin / 4 * 3
+        let fixed = Self.fixedByteCount
         let share = Double(max(memoryByteCount, Self.memoryByteCountMin) - fixed)
         func scaled(_ value: Int) -> Int { Int(Double(value) * share / Double(Self.memoryByteCountDefault - fixed)) }
         workflow.cacheByteCountMax = scaled(defaults.workflow.cacheByteCountMax)

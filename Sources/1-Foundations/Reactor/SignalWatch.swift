@@ -41,6 +41,7 @@ public final class SignalWatch: LoopResource {
         for handle in handles where uv_is_closing(raftoral_uv_handle(handle)) == 0 {
             uv_close(raftoral_uv_handle(handle)) { SignalWatch.from($0?.pointee.data)?.handleDidClose() }
         }
+        raftoral_restore_signals()
     }
 
     func loopWillClose() { cancel() }

@@ -9,7 +9,7 @@ extension RaftoralLogger {
             clock_gettime(CLOCK_REALTIME, &now)
             let fraction = "." + (now.tv_nsec / 1_000_000).padded(to: 3)
             let time = CivilDate.text(seconds: Int64(now.tv_sec), fraction: fraction)
-            writeToStandardError("\(time) \(record.text)\n")
+            writeToStandardError("\(Journal.prefix(for: record.level))\(time) \(record.text)\n")
         }
     }
 

@@ -104,6 +104,9 @@ public final class RunningNode: WorkflowClient {
         try register(&registry)
         let workflows = registry
         try configuration.prepareOutsideCalls()
+        if let warning = MemoryLimit.ofProcess.warning(about: configuration.limits) {
+            logger(.warning, warning.text, warning.details)
+        }
         let archive = try await ArchiveSetup.open(for: configuration, on: loop, disk: disk, logger: logger)
         let coldStores = try await loop.hop { () -> Result<LoopOwned<[any ObjectStore]>, any Error> in
             Result {

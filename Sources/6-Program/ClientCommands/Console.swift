@@ -14,6 +14,9 @@ package enum Console {
 
     package static func error(_ line: String) { write(line, to: STDERR_FILENO, as: .notice) }
 
+    /// For standard error. The journal of systemd gets the level as the priority of the lines.
+    package static func error(_ text: String, level: RaftoralLogger.Level) { error(Journal.marked(text, as: level)) }
+
     /// A line with what users and workflows say.
     package static func show(_ line: String) { out(line.escapingControls()) }
 
@@ -33,10 +36,12 @@ package enum Console {
     }
 
     /// Why a command failed. What users and workflows say may be in it.
-    package static func fail(_ text: String) { error("✗ \(text.escapingControls(keeping: ["\n"]))") }
+    package static func fail(_ text: String) { error("✗ \(text.escapingControls(keeping: ["\n"]))", level: .error) }
 
     /// A line of which others decide how many there are.
-    package static func log(_ line: String) { write(line, to: STDERR_FILENO, as: .log) }
+    package static func log(_ line: String, level: RaftoralLogger.Level) {
+        write(Journal.marked(line, as: level), to: STDERR_FILENO, as: .log)
+    }
 
     private static func write(_ line: String, to descriptor: Int32, as kind: LineWriter.Kind) {
         if let writers {

@@ -4,6 +4,7 @@ import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
+import RaftoralReactor
 import RaftoralTelemetry
 
 struct DevCommand: ProgramCommand {
@@ -96,7 +97,9 @@ struct DevOptions: ArgumentGroup {
         let logging = [
             "--log-level=\(try settings().logLevel.rawValue)", "--log-format=\(try settings().logFormat.rawValue)",
         ]
-        let flags = [resources.flags, http.flags, audit.flags, outside.flags, workers.flags, logging].flatMap { $0 }
+        let shared = [http.flags, audit.flags, outside.flags, workers.flags, logging].flatMap { $0 }
+        let flags = resources.flags(nodeCount: nodes) + shared
+        for note in containerNotes { Console.show("   \(note)") }
         try LocalCluster.run(addresses: try addresses(), folder: folder, flags: flags)
     }
 
@@ -139,12 +142,18 @@ struct DevOptions: ArgumentGroup {
         resources.apply(to: &configuration.limits)
         // No other node can take over, so waiting polls are not worth waiting for.
         configuration.limits.node.shutdownGraceMilliseconds = 250
-        let notes = try IneffectiveFlags.notes(for: others)
+        let notes = try IneffectiveFlags.notes(for: others) + containerNotes
         return ServerSettings(
             configuration: configuration, isInMemory: folder == nil,
             adminAddress: adminAddress ?? metricsPort.map { HostPort(host: address.host, port: $0) },
             logLevel: try Self.level(named: logLevel), logFormat: format,
             banner: { [configuration] in Self.banner($0.address, configuration, folder: folder, notes: notes) })
+    }
+
+    /// A published port does not lead to the loopback interface of a container.
+    private var containerNotes: [String] {
+        guard address == nil, ip == nil, Confinement.isContainer else { return [] }
+        return ["Only programs in this container can connect. For a published port, add --ip 0.0.0.0."]
     }
 
     private func listenAddress() throws -> HostPort {

@@ -11,7 +11,7 @@ enum LogFormat: String, Choice {
     func logger(level: RaftoralLogger.Level) -> RaftoralLogger {
         RaftoralLogger(level: level) { record in
             let details = (TraceContext.current?.logFields ?? [:]).merging(record.metadata) { $1 }
-            Console.log(line(record.level, record.message, details))
+            Console.log(line(record.level, record.message, details), level: record.level)
         }
     }
 

@@ -79,7 +79,8 @@ struct NodeOptions: ArgumentGroup {
     var settings: ServerSettings {
         ServerSettings(
             configuration: configuration, isInMemory: false, adminAddress: adminAddress, security: security.files,
-            logLevel: logLevel, logFormat: logFormat)
+            logLevel: logLevel, logFormat: logFormat,
+            settingsFile: resources.config ?? ProcessInfo.processInfo.environment["RAFTORAL_CONFIG"])
     }
 
     private var configuration: NodeConfiguration {

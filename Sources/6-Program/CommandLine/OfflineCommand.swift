@@ -19,7 +19,7 @@ enum OfflineCommand {
             do throws(NodeError) {
                 outcome.failure = try await body(loop)
             } catch {
-                outcome.failure = "\(error)"
+                outcome.failure = DirectoryAdvice.text(of: error)
             }
             loop.stop()
         }

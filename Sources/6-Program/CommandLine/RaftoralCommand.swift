@@ -1,14 +1,19 @@
 import FoundationEssentials
+import Glibc
 import Raftoral
 import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
+import RaftoralReactor
 import RaftoralStorage
 
 @main
 struct RaftoralCommand: NamedCommand {
     static func main() {
         StandardDescriptors.open()
+        FatalSignals.install(program: "raftoral \(Version.text)")
+        // Swift's timers ask for a higher priority of their thread, and libdispatch logs that only root gets it.
+        setenv("LIBDISPATCH_LOG", "NO", 0)
         StateDatabase.skipMemoryStatistics()
         let words = TestServerCommand.naming(Invocation.wordsOfProcess())
         // A test must not depend on the settings that its shell has for other nodes.
@@ -28,7 +33,7 @@ struct RaftoralCommand: NamedCommand {
         if let text = (settings.mistakes.texts + settings.unreadableFiles.texts).first { throw SettingsFailure(text) }
         let logsJSON = invocation.givenValue(of: "log-format").flatMap { LogFormat(argument: "\($0)") } == .json
         for text in settings.warnings.map({ $0.escapingControls() }) {
-            Console.error(logsJSON ? LogFormat.json.line(.warning, text) : "! \(text)")
+            Console.error(logsJSON ? LogFormat.json.line(.warning, text) : "! \(text)", level: .warning)
         }
         var outcome = invocation.run()
         // The command has said why it failed. A forgotten setting may have given it the wrong node, namespace or token.

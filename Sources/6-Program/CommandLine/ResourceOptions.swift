@@ -1,13 +1,18 @@
 import RaftoralArguments
 import RaftoralBase
 import RaftoralClientCommands
+import RaftoralReactor
 
 /// What `serve` and `dev` may use of memory, disk and processor.
 struct ResourceOptions: ArgumentGroup {
     @Option(
-        help: .size("The node's memory limit, such as 512MiB or 2GiB. Runs that do not fit stay on disk."),
+        help: .size(
+            """
+            The node's memory limit, such as 512MiB or 2GiB. Runs that do not fit stay on disk. Default: 1GiB, or the \
+            memory of the container or machine if that is less.
+            """),
         transform: MemorySize.argument)
-    var memory = MemorySize(byteCount: Limits.memoryByteCountDefault)
+    var memory: MemorySize?
 
     @Option(
         help: .duration("The shortest retention that a namespace may be given, from 1s."), transform: TimeSpan.argument)
@@ -18,14 +23,15 @@ struct ResourceOptions: ArgumentGroup {
 
     @Option(help: ConfigOption.help, completion: .file) var config: String?
 
-    /// The same as flags, for a node in another process.
-    var flags: [String] {
-        ["--memory=\(memory.byteCount)", "--min-retention=\(minRetention.seconds)s"]
+    /// The same as flags, for each of so many nodes in other processes.
+    func flags(nodeCount: Int) -> [String] {
+        let byteCount = memory?.byteCount ?? MemoryLimit.ofProcess.defaultByteCount(nodeCount: nodeCount)
+        return ["--memory=\(byteCount)", "--min-retention=\(minRetention.seconds)s"]
             + (noBusyWait ? ["--no-busy-wait"] : [])
     }
 
     func apply(to limits: inout Limits) {
-        limits.fit(memoryByteCount: memory.byteCount)
+        limits.fit(memoryByteCount: (memory ?? .available).byteCount)
         if noBusyWait { limits.reactor.busyWaitMicrosecondsMax = 0 }
         limits.workflow.retentionMillisecondsMin = Int(minRetention.seconds) * 1000
     }
@@ -34,6 +40,9 @@ struct ResourceOptions: ArgumentGroup {
 struct MemorySize: CustomStringConvertible {
     /// The highest value of `--memory`.
     private static let byteCountMax = 16 << 40
+
+    /// The default of `--memory`.
+    static var available: MemorySize { MemorySize(byteCount: MemoryLimit.ofProcess.defaultByteCount()) }
 
     let byteCount: Int
 

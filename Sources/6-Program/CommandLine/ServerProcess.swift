@@ -23,6 +23,8 @@ struct ServerSettings {
     var banner: ((RunningNode) -> [String])?
     /// The process is a standby until it is promoted.
     var standby: StandbyOptions?
+    /// The file of `--config`.
+    var settingsFile: String?
 }
 
 /// What a node ends with, for whoever starts it again. Documented in docs/reference/commands.md.
@@ -30,6 +32,8 @@ private enum ServerExit: Int32 {
     case failed = 1
     /// It is no member any more: starting it again would only end the same way.
     case removed = 3
+    /// Its settings do not say how it finds a cluster.
+    case unconfigured = 64
 }
 
 /// The life of `raftoral serve`, `dev` and `standby`: the node, and the signals that end it.
@@ -62,7 +66,8 @@ final class ServerProcess {
         DescriptorBudget.raise(to: configuration.limits.wire.connectionCountMax + 2 * reactor.reservedDescriptorCount)
         try Console.writeInBackground(limits: configuration.limits.telemetry, metrics: configuration.metrics) {
             [logFormat = settings.logFormat] count in
-            logFormat.line(.warning, "lines were dropped, because nobody read them in time", ["count": "\(count)"])
+            let text = "lines were dropped, because nobody read them in time"
+            return Journal.marked(logFormat.line(.warning, text, ["count": "\(count)"]), as: .warning)
         }
         let loop = try EventLoop(limits: reactor)
         let code = ServerProcess(settings, on: loop).run()
@@ -80,10 +85,25 @@ final class ServerProcess {
         reloads = loop.onSignal([SIGHUP]) { [unowned self] _ in reload() }
         // A background job that writes to its terminal would be stopped by default.
         signal(SIGTTOU, SIG_IGN)
+        watchSurroundings()
         let bound = LoopBound(self, to: loop)
         loop.start { await bound.value.start() }
         loop.run()
         return exitCode
+    }
+
+    private func watchSurroundings() {
+        loop.onSlowLookup { [logger] host, milliseconds in
+            logger(
+                .warning, "a DNS lookup was slow, which delays connections: check the name servers in /etc/resolv.conf",
+                ["name": host, "milliseconds": "\(milliseconds)"])
+        }
+        let directory = settings.configuration.dataDirectory
+        if !settings.isInMemory, case .temporary = Confinement.restriction(of: directory) {
+            logger(
+                .warning, "systemd deletes the data directory when the service stops (PrivateTmp): choose another one",
+                ["directory": directory])
+        }
     }
 
     private func start() async {
@@ -131,6 +151,9 @@ final class ServerProcess {
     /// Returns once the data directory is that of a node.
     private func follow(_ options: StandbyOptions) async throws {
         let configuration = settings.configuration
+        if let warning = MemoryLimit.ofProcess.warning(about: configuration.limits) {
+            logger(.warning, warning.text, warning.details)
+        }
         let server = try StandbyServer(
             configuration, clusterID: options.cluster, group: options.group.map { GroupID($0) },
             security: settings.security, on: loop, logger: logger)
@@ -173,7 +196,11 @@ final class ServerProcess {
     }
 
     private func text(of error: any Error) -> String {
-        guard case NodeError.cannotBind(.addressInUse(let address)) = error else { return "\(error)" }
+        guard let error = error as? NodeError else { return "\(error)" }
+        if case .nothingToDo = error, let file = settings.settingsFile {
+            return "\(error)\n  • The settings are in \(file), where a flag is a line such as 'bootstrap-expect = 3'."
+        }
+        guard case .cannotBind(.addressInUse(let address)) = error else { return DirectoryAdvice.text(of: error) }
         if address == settings.configuration.clientAddress {
             return "\(error)".replacing("--address", with: "--client-address")
         }
@@ -189,9 +216,15 @@ final class ServerProcess {
         guard !isStopping else { return }
         switch settings.logFormat {
         case .text: Console.fail(text(of: error))
-        case .json: Console.error(settings.logFormat.line(.critical, text(of: error)))
+        case .json: Console.error(settings.logFormat.line(.critical, text(of: error)), level: .critical)
         }
-        exitCode = if case NodeError.removed = error { ServerExit.removed.rawValue } else { ServerExit.failed.rawValue }
+        let code: ServerExit =
+            switch error as? NodeError {
+            case .removed?: .removed
+            case .nothingToDo?: .unconfigured
+            default: .failed
+            }
+        exitCode = code.rawValue
         end()
     }
 

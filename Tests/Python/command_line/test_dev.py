@@ -152,5 +152,5 @@ def test_a_port_that_is_taken_is_explained(processes):
 
 def test_a_start_with_nothing_to_start_from_leaves_no_files(processes):
     code, _, err = processes.run("--address", "127.0.0.1:0")
-    assert code == 1 and "Nothing to start from" in err, err
+    assert code == 64 and "Nothing to start from" in err, err
     assert not list(processes.directory.iterdir())

@@ -29,6 +29,7 @@ ADDRESS_IN_USE = """\
 NOTHING_TO_START_FROM = """\
 ✗ Nothing to start from: no --bootstrap, no --peers, and the data directory holds no node.
   • For the first node of a new cluster: add --bootstrap.
+  • For a new cluster of 3 nodes: give each --bootstrap-expect 3, and all their addresses as --peers.
   • To join a cluster: add --peers with the address of at least one of its nodes.
   • To restart a node: give the --data-dir that it was started with.
 """
@@ -83,7 +84,12 @@ def test_address_of_another_machine(processes):
 
 
 def test_nothing_to_start_from(processes):
-    assert fails(processes, "-a", here()) == NOTHING_TO_START_FROM
+    """With 64, systemd does not start the node again."""
+    code, _, err = processes.run("-a", here())
+    assert (code, err) == (64, NOTHING_TO_START_FROM)
+    (processes.directory / "node.conf").write_text(f"address = {here()}\n")
+    code, _, err = processes.run("serve", "--config", "node.conf")
+    assert code == 64 and err.startswith(NOTHING_TO_START_FROM + "  • The settings are in node.conf, "), err
 
 
 def test_data_directory_of_a_running_node(processes):

@@ -52,6 +52,6 @@ def test_a_failed_workflow_is_told_once(processes):
 
 def test_fatal_errors_are_json_among_json(processes):
     node = processes.node("--log-format", "json")
-    assert node.wait() == 1
+    assert node.wait() == 64
     events = [json.loads(line) for line in node.err.text.splitlines()]
     assert events[-1]["level"] == "critical" and events[-1]["message"].startswith("Nothing to start from")

@@ -1,5 +1,6 @@
 import Glibc
 import RaftoralBase
+import RaftoralTelemetry
 
 /// How the program ends.
 package struct Outcome {
@@ -14,7 +15,8 @@ package struct Outcome {
 
     package func exit() -> Never {
         let descriptor = code == .success ? STDOUT_FILENO : STDERR_FILENO
-        var rest = Array(lines.map { $0 + "\n" }.joined().utf8)[...]
+        let marked = code == .success ? lines : lines.map { Journal.marked($0, as: .error) }
+        var rest = Array(marked.map { $0 + "\n" }.joined().utf8)[...]
         while !rest.isEmpty {
             let count = rest.withUnsafeBytes { write(descriptor, $0.baseAddress, $0.count) }
             if count < 0, errno == EAGAIN {

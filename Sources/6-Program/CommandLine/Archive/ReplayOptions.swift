@@ -7,7 +7,7 @@ import RaftoralNode
 /// The resources of a command that replays an archive.
 struct ReplayOptions: ArgumentGroup {
     @Option(help: .size("The memory limit of the replay, such as 512MiB."), transform: MemorySize.argument)
-    var memory = MemorySize(byteCount: Limits.memoryByteCountDefault)
+    var memory = MemorySize.available
 
     @Include var skipping: SkipOptions
 

@@ -52,7 +52,7 @@ extension StandbyCommand {
 
         @Option(
             help: .size("The memory for the replay, if no standby runs on --data-dir."), transform: MemorySize.argument)
-        var memory = MemorySize(byteCount: Limits.memoryByteCountDefault)
+        var memory = MemorySize.available
 
         @Include var file: ConfigOption
 

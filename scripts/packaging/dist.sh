@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Links the program with the Swift runtime and the C libraries inside, so that it runs on any Linux with a C library no older
-# than this machine's: .build/dist/raftoral, with its size and what it still links to. Everything else is taken as it was built.
+# than this machine's, or with glibc 2.34 if this is Debian 12: .build/dist/raftoral, with its size and what it still links to.
+# Everything else is taken as it was built.
 #   dist.sh BUILD-COMMAND…    what builds the program: 'make dist' passes that of 'make build'
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -28,10 +29,22 @@ archive libprotobuf-c -l:libprotobuf-c.a
 archive openssl -l:libssl.a -l:libcrypto.a -l:libz.a -l:libzstd.a -ldl -lpthread
 # http-parser has no .pc file. The linker finds its archive in the folder of the next line before the system's shared library.
 ln -sf "$("$(command -v clang || command -v cc)" -print-file-name=libhttp_parser.a)" "$out/lib/libhttp_parser.a"
-archive libnghttp2 "-L$out/lib" -l:libnghttp2.a
+# As an object file, because the linker searches no archive for what Swift's runtime needs after it.
+[ "$out/lib/glibc_compat.o" -nt scripts/packaging/glibc_compat.c ] ||
+    "$(command -v clang || command -v cc)" -O2 -fPIC -fno-math-errno -c scripts/packaging/glibc_compat.c -o "$out/lib/glibc_compat.o"
+archive libnghttp2 "-L$out/lib" -l:libnghttp2.a -l:glibc_compat.o
 
 PKG_CONFIG_PATH=$out/pkgconfig "$@"
 strip -o "$out/raftoral" "$("$@" --show-bin-path)/raftoral"
+
+# With a later glibc, the headers and archives of the system choose newer symbols by themselves.
+if [ "$(getconf GNU_LIBC_VERSION)" = "glibc 2.36" ]; then
+    newer=$(readelf -W --dyn-syms "$out/raftoral" | { grep -oE '\w+@GLIBC_2\.(3[5-9]|[4-9][0-9])' || true; } | xargs)
+    if [ -n "$newer" ]; then
+        echo "dist: the program would not load with glibc 2.34, because it needs $newer: see scripts/packaging/glibc_compat.c" >&2
+        exit 1
+    fi
+fi
 
 echo
 echo "dist: $out/raftoral, $(($(stat -c %s "$out/raftoral") / 1024)) KiB, $("$out/raftoral" --version)"

@@ -20,7 +20,7 @@ FIRST_OF_LEVEL_8, CHANGE_REGISTRY, RECEIVE_MESSAGE = 150, 220, 310
 # The contents of an `OutgoingMessage`.
 MESSAGES = {
     4: "start_child", 5: "signal", 6: "cancel", 7: "child_end", 8: "parent_closed", 10: "loan", 11: "adoption",
-    340: "schedule_order", 341: "schedule_report",
+    340: "schedule_order", 341: "schedule_report", 400: "child_confirmed",
 }
 
 
@@ -54,8 +54,8 @@ def variant(entry):
 class ArchivedCluster(Groups):
     """Groups of one node each, whose images precede the workload."""
 
-    def __init__(self, processes, *flags):
-        super().__init__(processes, 1, *ARCHIVE, *flags)
+    def __init__(self, processes, *flags, nodes=None):
+        super().__init__(processes, 1, *ARCHIVE, *flags, nodes=nodes)
         self.recorder = Recorder(self.entry)
         self._noted, self._first_images = {}, {}
         self._wait_for_image(1)

@@ -16,7 +16,9 @@ from compatibility import (
     recorded_clusters,
     recorded_corrections,
     recorded_features,
+    recorded_guarantees,
     recorded_jobs,
+    recorded_recoveries,
     recorded_swift,
     recorded_temporal,
     replayed_rows,
@@ -134,7 +136,7 @@ def test_record_the_log_of_a_new_cluster(processes):
 
 def test_record_the_log_of_the_features(processes):
     def workload(recorder):
-        play(recorder, recorded_jobs.SCENARIOS + recorded_corrections.SCENARIOS + recorded_features.SCENARIOS)
+        play(recorder, recorded_jobs.SCENARIOS + recorded_corrections.SCENARIOS + recorded_guarantees.SCENARIOS + recorded_features.SCENARIOS)
 
     record(processes, new_folder("features-log"), bootstrap(processes), workload, view_ended_runs)
 
@@ -157,7 +159,7 @@ def covered_variants():
     return set()
 
 
-@pytest.mark.parametrize("scenario", recorded_clusters.SCENARIOS)
+@pytest.mark.parametrize("scenario", recorded_clusters.SCENARIOS + recorded_recoveries.SCENARIOS)
 def test_record_an_archived_log(processes, scenario, covered_variants):
     states = scenario(processes).finish(covered_variants)
     folder = new_folder(f"archived-logs/{scenario.__name__.replace('_', '-')}")

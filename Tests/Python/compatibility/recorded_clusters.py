@@ -219,11 +219,13 @@ def moves(processes):
     cluster.command("export", "--move", "--force", "--out", "shop.jsonl", *SHOP)
     cluster.note("runs are held")
     cluster.command("export", "--finish", "shop.jsonl", "--yes", *SHOP)
+    cluster.note("the namespace is closed")
+    cluster.command("import", "--open", "--yes", *SHOP)
     # A cluster has each run id once.
     for run in cluster.recorder.ask(TEMPORAL, "ListWorkflowExecutions", namespace="shop").executions:
         cluster.recorder.call(TEMPORAL, "DeleteWorkflowExecution", namespace="shop", workflow_execution=run.execution)
     cluster.command("namespace", "create", "moved", "--groups", "2,1", "--retention", "forever")
-    cluster.command("import", "--from", "shop.jsonl", "--namespace", "moved")
+    cluster.command("import", "--from", "shop.jsonl", "--namespace", "moved", "--allow-rename")
     cluster.note("runs are imported")
     for name in ("parent 1", "parent 2", "parent"):
         cluster.workflow(name, "moved").step(finish())

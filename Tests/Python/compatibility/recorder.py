@@ -24,6 +24,7 @@ COMMANDS = {
     "AddSearchAttributes": {14}, "RemoveSearchAttributes": {14}, "UpdateWorkflowExecution": {15},
     "ResetWorkflowExecution": {16}, "PauseActivityExecution": {17}, "UnpauseActivityExecution": {18},
     "UnpauseActivity": {18}, "ResetActivityExecution": {19}, "ResetActivity": {19}, "UpdateActivityExecutionOptions": {20},
+    "PauseActivity": {17}, "UpdateActivityOptions": {20},
     "ResetStickyTaskQueue": {24}, "RegisterNamespace": {27}, "UpdateNamespace": {28}, "DeprecateNamespace": {28},
     "DeleteNamespace": {29}, "DeleteWorkflowExecution": {30}, "CreateSchedule": {32}, "UpdateSchedule": {33}, "PatchSchedule": {34},
     "DeleteSchedule": {35}, "SetLimit": {40}, "UpdateTaskQueueConfig": {40}, "StartBatchOperation": {43}, "StopBatchOperation": {45},
@@ -153,7 +154,8 @@ class Recorder:
         entries = {index: {"index": index, "data": encoded(data)} for index, data in log.items() if index >= first_index}
         for call, indexes, commands, answer in self._calls:
             own = [index for index in indexes if index in log and command_kind(log[index]) in commands]
-            assert len(own) <= 1, (call, own)
-            for index in own:
+            # A busy node repeats a proposal under the same id. The first entry has the result.
+            assert len({ENVELOPE.unpack_from(log[index])[2:] for index in own}) <= 1, (call, [log[index] for index in own])
+            for index in own[:1]:
                 entries[index].update(call=call, answer=answer)
         return list(entries.values())

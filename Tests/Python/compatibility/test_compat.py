@@ -105,7 +105,8 @@ def open_stored(processes, folder, form):
 
 
 @pytest.mark.parametrize(
-    ("release", "form"), [("8b00aee", "backup"), ("343bc61", "stopped"), ("95044a7", "killed"), ("c35b7949", "killed")])
+    ("release", "form"),
+    [("8b00aee", "backup"), ("343bc61", "stopped"), ("95044a7", "killed"), ("c35b7949", "killed"), ("daaa9716", "killed")])
 def test_the_usage_includes_the_histories_that_a_release_has_stored(processes, release, form):
     node = open_stored(processes, RELEASES / release, form)
 

@@ -15,7 +15,14 @@ import sqlite3
 import pytest
 import raftoral_pb2 as pb
 
-from compatibility import recorded_corrections, recorded_features, recorded_jobs, stored_features, stored_runs
+from compatibility import (
+    recorded_corrections,
+    recorded_features,
+    recorded_guarantees,
+    recorded_jobs,
+    stored_features,
+    stored_runs,
+)
 from compatibility.recorder import Recorder
 from compatibility.releases import RELEASES, RULES_LEVEL, TEMPORAL_LEVEL, unpack
 from compatibility.replayed_rows import changed_rows, rows_of
@@ -39,6 +46,8 @@ FUNCTIONS_LEVEL = 5
 STORE_LEVEL = 7
 # The first protocol level with several workflow groups, and with non-voters.
 GROUPS_LEVEL = 8
+# The protocol level whose rules recorded_guarantees.py needs.
+GUARANTEES_LEVEL = 9
 
 
 @pytest.fixture
@@ -269,7 +278,7 @@ def test_messages_between_shards_outlive_a_rolling_upgrade(processes, previous):
             for nodes in groups.members.values():
                 await_traffic()
                 exchange(nodes, place, processes)
-        wait_for("the level rises", lambda: groups.entry.status().protocol_level > level)
+        assert wait_for_own_level(groups.nodes) >= level
         await_traffic()
 
     print(asyncio.run(asyncio.wait_for(couriers.deliver_during(groups.entry.address, upgrade), 10 * PATIENCE)), "couriers")
@@ -283,7 +292,8 @@ def test_what_a_new_leader_proposes_has_the_same_result_in_both_versions(process
     exchange(nodes, 0, processes, *flags)
     lead(nodes, 0)
     recorder = Recorder(nodes[0])
-    for scenario in recorded_jobs.SCENARIOS + recorded_corrections.SCENARIOS + recorded_features.SCENARIOS:
+    guarantees = recorded_guarantees.SCENARIOS if nodes[0].status().protocol_level >= GUARANTEES_LEVEL else []
+    for scenario in recorded_jobs.SCENARIOS + recorded_corrections.SCENARIOS + guarantees + recorded_features.SCENARIOS:
         scenario(recorder)
 
     def rows_at_one_index():

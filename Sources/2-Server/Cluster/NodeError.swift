@@ -99,6 +99,7 @@ extension NodeError: CustomStringConvertible {
             """
             Nothing to start from: no --bootstrap, no --peers, and the data directory holds no node.
               • For the first node of a new cluster: add --bootstrap.
+              • For a new cluster of 3 nodes: give each --bootstrap-expect 3, and all their addresses as --peers.
               • To join a cluster: add --peers with the address of at least one of its nodes.
               • To restart a node: give the --data-dir that it was started with.
             """
@@ -107,8 +108,12 @@ extension NodeError: CustomStringConvertible {
             """
             The data directory \(directory) belongs to another cluster: it holds node \(node) of cluster \(own), and \
             the peers are of cluster \(other).
-              • To join the cluster of the peers, give an empty --data-dir.
-              • To restart the node that the directory holds, leave --peers out, or give peers of its own cluster.
+              • Keep this directory: it may have the only data of its cluster.
+              • If a peer has lost its disk, and has begun a new cluster because of --bootstrap: stop that peer, and \
+            start this node again. Then let the peer join, with a new --data-dir and --peers in place of --bootstrap.
+              • Otherwise, to restart the node that the directory holds, give --peers of its own cluster, or leave \
+            --peers out.
+              • For another node, in the cluster of the peers, give a new --data-dir.
             """
         case .cannotRestore(let group, let reason):
             """
@@ -121,7 +126,7 @@ extension NodeError: CustomStringConvertible {
             """
             Cannot fetch the data again from the cluster: \(reason). Nothing was dropped.
               • A majority of the cluster's voters has to run without this node: check with 'raftoral cluster status'.
-              • If this node runs elsewhere, this data directory is a copy: start here with an empty one.
+              • If this node runs elsewhere, this data directory is a copy: start here with a new one.
               • Then try again with the same flags.
             """
         case .cannotRecover(let directory, let reason):
@@ -133,7 +138,7 @@ extension NodeError: CustomStringConvertible {
         case .cannotUseBackup(let file, let reason):
             """
             Cannot restore \(file): \(reason).
-              • Give a file that 'raftoral backup' has made and nobody has changed since, and an empty --data-dir.
+              • Give a file that 'raftoral backup' has made and nobody has changed since, and a new --data-dir.
             """
         case .invalidLimits(let violation): violation.description
         case .invalidAddress(let text):
@@ -144,7 +149,7 @@ extension NodeError: CustomStringConvertible {
         case .removed(let id):
             """
             Node \(id) was removed from its cluster and has stopped.
-              • To bring this machine back, start it with an empty data directory and --peers.
+              • To bring this machine back, start it with a new --data-dir and --peers.
             """
         case .refusedCopy(let directory, let node, let member, let reason, let originalRuns):
             """
@@ -153,7 +158,7 @@ extension NodeError: CustomStringConvertible {
                 originalRuns
                     ? "Node \(node) runs elsewhere: leave that one running, and do not start this copy again."
                     : "When another copy has gone on as node \(node), start that one, and not this copy.")
-              • For another node, give an empty --data-dir and --peers.
+              • For another node, give a new --data-dir and --peers.
               • \(
                 originalRuns
                     ? "To go on from this directory instead, stop the other one first."
@@ -232,7 +237,7 @@ extension StorageError {
             \(file) is damaged at byte \(offset): \(reason). Nothing was changed.
               • Check the disk, then add --repair-from-peers and --peers: the node drops its data, and fetches it again \
             from its cluster under a new id.
-              • Without a cluster that has it: restore a backup into an empty --data-dir.
+              • Without a cluster that has it: keep this directory, and restore a backup into a new --data-dir.
               • 'raftoral log verify' and 'raftoral log dump' show what the log holds.
             """
         case .newerVersion(let file, let found, let known):

@@ -62,7 +62,7 @@ struct RefoundingOptions: ArgumentGroup {
         if let group = node.groups.dropFirst().first {
             let flag = cluster.isUndivided ? "" : " --group \(group)"
             Console.out(
-                "  Then let others join: raftoral --address … --peers \(address)\(flag), with empty data directories")
+                "  Then let others join: raftoral --address … --peers \(address)\(flag), with new data directories")
         }
         for record in cluster.groups where record.phase == .awaited {
             Console.out(

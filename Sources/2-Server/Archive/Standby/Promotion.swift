@@ -175,7 +175,7 @@ package struct Promotion {
                 """
                 The archive has lost its end: it has entry \(index), and the standby at \(ahead.record.address) entry \(ahead.index).
                   • To keep what the standby has: --without-archive, once the standby is unready for that reason.
-                  • To seal the archive: promote a standby with an empty --data-dir.
+                  • To seal the archive: promote a standby with a new --data-dir.
                 """)
         }
         if proof == .archivedBound, last?.boundMilliseconds == nil {

@@ -355,7 +355,7 @@ package final class Standby {
         if seal.members.members.count == 1, try await !next.logNames(after: 1, countMax: 1).isEmpty {
             return .refused(
                 "\(directory.data.path) is an old copy of the standby that has become cluster \(next.clusterID). To follow "
-                    + "that cluster, start a standby with an empty --data-dir")
+                    + "that cluster, start a standby with a new --data-dir")
         }
         _ = try await next.append(LogObject(seal.beginning(after: chain.clusterID)))
         try record { $0.seal = seal }

@@ -31,19 +31,19 @@ final class StandbyDirectory {
         // A standby has no log. One without an identity is that of a node which has lost this file.
         guard isPromoted || data.identity == nil && (try? disk.list(data.logPath))?.first == nil else {
             throw .refused(
-                "\(data.path) has the data of a node, which a standby never replaces. Give an empty --data-dir, or "
+                "\(data.path) has the data of a node, which a standby never replaces. Give a new --data-dir, or "
                     + "start the node with 'raftoral serve'")
         }
         var next = found ?? record
         if let clusterID, !isPromoted, !next.clusterID.isEmpty, next.clusterID != clusterID {
             throw .refused(
-                "\(data.path) follows cluster \(next.clusterID), not \(clusterID). Give an empty --data-dir for another cluster"
+                "\(data.path) follows cluster \(next.clusterID), not \(clusterID). Give a new --data-dir for another cluster"
             )
         }
         if let group, !isPromoted, next.group != group {
             guard (try? disk.list(data.statePath))?.first == nil else {
                 throw .refused(
-                    "\(data.path) follows group \(next.group), not \(group). Give an empty --data-dir for another group"
+                    "\(data.path) follows group \(next.group), not \(group). Give a new --data-dir for another group"
                 )
             }
             next.group = group

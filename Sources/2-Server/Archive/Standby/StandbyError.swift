@@ -25,8 +25,8 @@ package enum StandbyError: Error, Sendable, CustomStringConvertible {
                 ? "It names another data directory at \(address)" : "It does not name the standby at \(address)"
             return """
                 The archive has a seal for the new cluster \(successor.clusterID) at \(peers). \(reason).
-                  • To follow the new cluster, start a standby with an empty --data-dir.
-                  • To join it, start a node with an empty --data-dir and --peers \(peers).
+                  • To follow the new cluster, start a standby with a new --data-dir.
+                  • To join it, start a node with a new --data-dir and --peers \(peers).
                   • If its standbys are lost, use 'raftoral archive extract' and 'raftoral restore'.
                 """
         }

@@ -48,7 +48,7 @@ package struct StandbyRecord: Equatable, Sendable {
         } catch {
             if case StorageError.disk(let cause) = error { throw .refused("\(cause). Check --data-dir") }
             throw .refused(
-                "\(file.path) is damaged. Start a standby with an empty --data-dir, or a promoted one with 'raftoral serve'"
+                "\(file.path) is damaged. Start a standby with a new --data-dir, or a promoted one with 'raftoral serve'"
             )
         }
     }

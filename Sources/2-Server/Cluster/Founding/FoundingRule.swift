@@ -115,7 +115,7 @@ struct FoundingRule {
         guard 2 * common.count > countMax || bugs.contains(.promisesAnyRoster) else {
             return .wait(
                 "this node has agreed to found a cluster with \(record.roster.addresses), and too many founders have "
-                    + "changed since. If that cluster runs nowhere, empty this node's data directory")
+                    + "changed since. If that cluster runs nowhere, give this node a new --data-dir")
         }
         return .promise(FoundingRecord(roster: roster, commonTokens: common, founderCountMax: countMax))
     }
@@ -140,7 +140,7 @@ struct FoundingRule {
             return "the nodes call themselves \(roster.addresses). Give each its own --advertise-address"
         }
         guard Set(founders.map(\.token)).count == founderCount else {
-            return "some of \(roster.addresses) run on copies of one data directory. Give each an empty one"
+            return "some of \(roster.addresses) run on copies of one data directory. Give each a new one"
         }
         return founders.first { $0.protocolLevel != own.protocolLevel }.map {
             "\($0.address) runs another release. The first members need the same one"

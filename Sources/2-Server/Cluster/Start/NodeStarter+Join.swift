@@ -64,7 +64,7 @@ extension NodeStarter {
         let saved = try loadState(of: .membership)
         guard opened.recovered.isEmpty, saved == nil else {
             throw .joinRefused(
-                reason: "\(configuration.dataDirectory) holds the beginning of another cluster: empty it first")
+                reason: "\(configuration.dataDirectory) holds the beginning of another cluster: give a new --data-dir")
         }
         return opened
     }

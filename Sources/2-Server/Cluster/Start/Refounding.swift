@@ -132,7 +132,7 @@ package final class Refounding {
         if let identity = directory.identity, !identity.groups.isEmpty {
             throw .explained(
                 "\(path) holds node \(identity.nodeID).",
-                remedies: ["Give an empty --data-dir, or leave --empty-group out."])
+                remedies: ["Give a new --data-dir, or leave --empty-group out."])
         }
         var random = SeededRandom(seed: environment.randomSeed)
         let known = try await membership()

@@ -83,7 +83,7 @@ struct Salvage {
         Console.show("  Give the new nodes an --archive that works. With --archive-lag-max they serve only then.")
         for other in candidates where !other.isNamed(by: successor) {
             Console.show(
-                "  \(other.address) is behind, and left out. Let it join with an empty --data-dir and --peers \(addresses)."
+                "  \(other.address) is behind, and left out. Let it join with a new --data-dir and --peers \(addresses)."
             )
         }
         for record in successor.groups where record.phase == .awaited {

@@ -354,7 +354,7 @@ final class Takeover {
         let nextEnd = try await next.end()
         guard nextEnd?.kind != .seal else {
             throw ClientFailure(
-                "These are nodes of cluster \(next.clusterID), which is sealed, too. Start standbys with empty directories."
+                "These are nodes of cluster \(next.clusterID), which is sealed, too. Start standbys with new directories."
             )
         }
         standing =

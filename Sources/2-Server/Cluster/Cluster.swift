@@ -46,6 +46,7 @@ public final class Cluster {
     let backups: BackupServer
     let reconciler: MembershipReconciler
     private let watch: ClusterWatch
+    private let search: MemberSearch
     private let rivals: RivalWatch
     private let fenceKeeper: FenceKeeper
     private let operators: ClusterService
@@ -116,7 +117,8 @@ public final class Cluster {
             membership: opened.membership)
         reconciler = MembershipReconciler(node: node, groups: groups, membershipGroup: membershipGroup, peers: peers)
         watch = ClusterWatch(node: node, groups: groups, peers: peers)
-        rivals = RivalWatch(node: node, peers: peers)
+        search = MemberSearch(node: node, groups: groups, peers: peers)
+        rivals = RivalWatch(node: node, peers: peers, search: search)
         operators = ClusterService(
             node: node, groups: groups, membershipGroup: membershipGroup, peers: peers, disk: disk,
             reconciler: reconciler, survey: GroupSurvey(node: node, peers: peers))
@@ -466,10 +468,12 @@ public final class Cluster {
         guard node.phase != .stopped else { return }
         memberList.update(membership.members)
         peers.forgetFormerMembers()
+        peers.forgetFoundAddresses(now)
         peers.watchLinks(now)
         disk.watch(now)
         admission.tick(now: now)
         watch.watch(now)
+        search.watch(now)
         rivals.watch(now)
         listing.sampleLoad(now: now)
         leaderSpread.reconcile(now: now)

@@ -166,4 +166,10 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     package static let keepsTasksOfMovedRuns = NodeInjectedBugs(rawValue: 1 << 79)
     /// A Swift run is parked over an event that its code has not seen.
     package static let parksOverEvents = NodeInjectedBugs(rawValue: 1 << 80)
+    /// A node dials the members only at their recorded addresses, and at those of their streams.
+    package static let searchesNoMembers = NodeInjectedBugs(rawValue: 1 << 81)
+    /// A member does not say where the others are.
+    package static let listsNoContacts = NodeInjectedBugs(rawValue: 1 << 82)
+    /// A starting node shakes hands only at the addresses that its directory has.
+    package static let shakesHandsAtOldAddresses = NodeInjectedBugs(rawValue: 1 << 83)
 }

@@ -88,13 +88,20 @@ public final class Discovery {
     package func ask(
         _ peer: HostPort, _ name: HostPort?, completion: @escaping (Result<DiscoveredPeer, GRPCStatus>) -> Void
     ) {
-        let client = client(peer, name: name)
         let start = environment.clock.now
-        client.call(
-            RaftServicePath.discover, DiscoveryRequest(), DiscoveryResponse.self, timeout: Self.attemptTimeout
-        ) { [clock = environment.clock] result in
-            client.close()
+        call(peer, name, DiscoveryRequest()) { [clock = environment.clock] result in
             completion(result.map { DiscoveredPeer($0, askedAt: peer, latency: clock.now - start) })
+        }
+    }
+
+    package func call(
+        _ peer: HostPort, _ name: HostPort?, _ request: DiscoveryRequest,
+        completion: @escaping (Result<DiscoveryResponse, GRPCStatus>) -> Void
+    ) {
+        let client = client(peer, name: name)
+        client.call(RaftServicePath.discover, request, DiscoveryResponse.self, timeout: Self.attemptTimeout) { result in
+            client.close()
+            completion(result)
         }
     }
 }

@@ -37,6 +37,7 @@ extension ClusterStatusResponse {
             report.notes = [
                 "Bring back \(-spareCount) of these: \(names(silent.filter { voters.contains($0.nodeID) })).",
                 "If they run, node \(nodeID) is cut off from them: ask one of them for the status.",
+                "If they run at new addresses, start each node with a --peers that leads to another one.",
                 "If they are lost for good, 'raftoral cluster recover' makes a new cluster from the data of a survivor.",
             ]
             return report

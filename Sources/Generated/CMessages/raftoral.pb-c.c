@@ -2443,6 +2443,51 @@ void   raftoral__discovery_response__free_unpacked
   assert(message->base.descriptor == &raftoral__discovery_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__member_contact__init
+                     (Raftoral__MemberContact         *message)
+{
+  static const Raftoral__MemberContact init_value = RAFTORAL__MEMBER_CONTACT__INIT;
+  *message = init_value;
+}
+size_t raftoral__member_contact__get_packed_size
+                     (const Raftoral__MemberContact *message)
+{
+  assert(message->base.descriptor == &raftoral__member_contact__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__member_contact__pack
+                     (const Raftoral__MemberContact *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__member_contact__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__member_contact__pack_to_buffer
+                     (const Raftoral__MemberContact *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__member_contact__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__MemberContact *
+       raftoral__member_contact__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__MemberContact *)
+     protobuf_c_message_unpack (&raftoral__member_contact__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__member_contact__free_unpacked
+                     (Raftoral__MemberContact *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__member_contact__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__workflow_command__init
                      (Raftoral__WorkflowCommand         *message)
 {
@@ -10679,9 +10724,29 @@ const ProtobufCMessageDescriptor raftoral__rival_record__descriptor =
   (ProtobufCMessageInit) raftoral__rival_record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-#define raftoral__discovery_request__field_descriptors NULL
-#define raftoral__discovery_request__field_indices_by_name NULL
-#define raftoral__discovery_request__number_ranges NULL
+static const ProtobufCFieldDescriptor raftoral__discovery_request__field_descriptors[1] =
+{
+  {
+    "lists_contacts",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DiscoveryRequest, lists_contacts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__discovery_request__field_indices_by_name[] = {
+  0,   /* field[0] = lists_contacts */
+};
+static const ProtobufCIntRange raftoral__discovery_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
 const ProtobufCMessageDescriptor raftoral__discovery_request__descriptor =
 {
   PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
@@ -10690,14 +10755,14 @@ const ProtobufCMessageDescriptor raftoral__discovery_request__descriptor =
   "Raftoral__DiscoveryRequest",
   "raftoral",
   sizeof(Raftoral__DiscoveryRequest),
-  0,
+  1,
   raftoral__discovery_request__field_descriptors,
   raftoral__discovery_request__field_indices_by_name,
-  0,  raftoral__discovery_request__number_ranges,
+  1,  raftoral__discovery_request__number_ranges,
   (ProtobufCMessageInit) raftoral__discovery_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__discovery_response__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__discovery_response__field_descriptors[8] =
 {
   {
     "node_id",
@@ -10783,10 +10848,23 @@ static const ProtobufCFieldDescriptor raftoral__discovery_response__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "contacts",
+    8,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__DiscoveryResponse, n_contacts),
+    offsetof(Raftoral__DiscoveryResponse, contacts),
+    &raftoral__member_contact__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__discovery_response__field_indices_by_name[] = {
   3,   /* field[3] = address */
   4,   /* field[4] = cluster_id */
+  7,   /* field[7] = contacts */
   2,   /* field[2] = highest_known_node_id */
   6,   /* field[6] = leader_address */
   5,   /* field[5] = leader_node_id */
@@ -10796,7 +10874,7 @@ static const unsigned raftoral__discovery_response__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__discovery_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__discovery_response__descriptor =
 {
@@ -10806,11 +10884,62 @@ const ProtobufCMessageDescriptor raftoral__discovery_response__descriptor =
   "Raftoral__DiscoveryResponse",
   "raftoral",
   sizeof(Raftoral__DiscoveryResponse),
-  7,
+  8,
   raftoral__discovery_response__field_descriptors,
   raftoral__discovery_response__field_indices_by_name,
   1,  raftoral__discovery_response__number_ranges,
   (ProtobufCMessageInit) raftoral__discovery_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__member_contact__field_descriptors[2] =
+{
+  {
+    "node_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MemberContact, node_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "address",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MemberContact, address),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__member_contact__field_indices_by_name[] = {
+  1,   /* field[1] = address */
+  0,   /* field[0] = node_id */
+};
+static const ProtobufCIntRange raftoral__member_contact__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__member_contact__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.MemberContact",
+  "MemberContact",
+  "Raftoral__MemberContact",
+  "raftoral",
+  sizeof(Raftoral__MemberContact),
+  2,
+  raftoral__member_contact__field_descriptors,
+  raftoral__member_contact__field_indices_by_name,
+  1,  raftoral__member_contact__number_ranges,
+  (ProtobufCMessageInit) raftoral__member_contact__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__workflow_command__field_descriptors[14] =

@@ -157,6 +157,7 @@ package enum AllMessages {
         RivalRecord.self,
         DiscoveryRequest.self,
         DiscoveryResponse.self,
+        MemberContact.self,
         Command.self,
         NextRun.self,
         StartWorkflowRequest.self,

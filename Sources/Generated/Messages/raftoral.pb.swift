@@ -2481,7 +2481,11 @@ extension RivalRecord: ProtobufMessage {
 
 /// Asks a node who it is.
 public struct DiscoveryRequest: WireMessage {
-    public init() {
+    /// For a member that looks for the others, because their addresses may have changed.
+    public var listsContacts: Bool
+
+    public init(listsContacts: Bool = false) {
+        self.listsContacts = listsContacts
     }
 }
 
@@ -2499,11 +2503,13 @@ extension DiscoveryRequest: ProtobufMessage {
     public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init()
+        self.init(
+            listsContacts: raw.pointee.lists_contacts != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.listsContacts { writer.varint(1, self.listsContacts ? 1 : 0) }
     }
 }
 
@@ -2520,8 +2526,10 @@ public struct DiscoveryResponse: WireMessage {
     public var leaderNodeID: NodeID
     /// Empty when unknown.
     public var leaderAddress: String
+    /// On request: up to 64 members with a stream to this node, the voters first.
+    public var contacts: [MemberContact]
 
-    public init(nodeID: NodeID = 0, role: NodeRole = .follower, highestKnownNodeID: NodeID = 0, address: String = "", clusterID: String = "", leaderNodeID: NodeID = 0, leaderAddress: String = "") {
+    public init(nodeID: NodeID = 0, role: NodeRole = .follower, highestKnownNodeID: NodeID = 0, address: String = "", clusterID: String = "", leaderNodeID: NodeID = 0, leaderAddress: String = "", contacts: [MemberContact] = []) {
         self.nodeID = nodeID
         self.role = role
         self.highestKnownNodeID = highestKnownNodeID
@@ -2529,6 +2537,7 @@ public struct DiscoveryResponse: WireMessage {
         self.clusterID = clusterID
         self.leaderNodeID = leaderNodeID
         self.leaderAddress = leaderAddress
+        self.contacts = contacts
     }
 }
 
@@ -2553,17 +2562,56 @@ extension DiscoveryResponse: ProtobufMessage {
             address: try FieldReader.text(raw.pointee.address, "raftoral.DiscoveryResponse.address"),
             clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.DiscoveryResponse.cluster_id"),
             leaderNodeID: try FieldReader.identifier(raw.pointee.leader_node_id, "raftoral.DiscoveryResponse.leader_node_id"),
-            leaderAddress: try FieldReader.text(raw.pointee.leader_address, "raftoral.DiscoveryResponse.leader_address"))
+            leaderAddress: try FieldReader.text(raw.pointee.leader_address, "raftoral.DiscoveryResponse.leader_address"),
+            contacts: try FieldReader.list(raw.pointee.n_contacts, raw.pointee.contacts) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.DiscoveryResponse.contacts") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.contacts.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(8, since: mark) } }
         if !self.leaderAddress.isEmpty { writer.text(7, self.leaderAddress) }
         if self.leaderNodeID.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.leaderNodeID.rawValue)) }
         if !self.clusterID.isEmpty { writer.text(5, self.clusterID) }
         if !self.address.isEmpty { writer.text(4, self.address) }
         if self.highestKnownNodeID.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.highestKnownNodeID.rawValue)) }
         if self.role.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.role.rawValue)) }
+        if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
+    }
+}
+
+/// A member, and the address that it has given of itself. The membership may not have that address yet.
+public struct MemberContact: WireMessage {
+    public var nodeID: NodeID
+    public var address: String
+
+    public init(nodeID: NodeID = 0, address: String = "") {
+        self.nodeID = nodeID
+        self.address = address
+    }
+}
+
+extension MemberContact: ProtobufMessage {
+    public typealias Raw = Raftoral__MemberContact
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__member_contact__init(raw) }
+    public static var protobufName: StaticString { "raftoral.MemberContact" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__member_contact__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.MemberContact.node_id"),
+            address: try FieldReader.text(raw.pointee.address, "raftoral.MemberContact.address"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.address.isEmpty { writer.text(2, self.address) }
         if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
     }
 }

@@ -6,15 +6,19 @@ import RaftoralTransport
 /// The clusters that one entry of `--peers` leads to.
 struct PeerClusters {
     let name: HostPort
-    private(set) var clusterIDs: [String] = []
+    private(set) var answers: [DiscoveryResponse] = []
     /// Whether each address of the name has answered.
     private(set) var isComplete = true
     /// One of them has another cluster token.
     private(set) var refuses = false
 
+    var clusterIDs: [String] {
+        answers.map { String($0.clusterID.unicodeScalars.prefix(ClusterService.textByteCountMax)) }
+    }
+
     /// Asks every address of every name at the same time.
     static func ask(
-        _ names: [HostPort], _ discovery: Discovery, on network: any Network,
+        _ names: [HostPort], _ request: DiscoveryRequest, _ discovery: Discovery, on network: any Network,
         completion: @escaping ([PeerClusters]) -> Void
     ) {
         network.resolveAll(names) { addresses, authorities in
@@ -22,9 +26,9 @@ struct PeerClusters {
             var openCount = addresses.count
             if openCount == 0 { completion(found) }
             for address in addresses {
-                discovery.ask(address, authorities[address]) { result in
+                discovery.call(address, authorities[address], request) { result in
                     for index in found.indices where found[index].name == authorities[address] ?? address {
-                        found[index].add(try? result.get().clusterID)
+                        found[index].add(try? result.get())
                         if case .failure(let status) = result, status.code == .unauthenticated {
                             found[index].refuses = true
                         }
@@ -36,11 +40,11 @@ struct PeerClusters {
         }
     }
 
-    private mutating func add(_ clusterID: String?) {
-        guard let clusterID, !clusterID.isEmpty else {
+    private mutating func add(_ answer: DiscoveryResponse?) {
+        guard let answer, !answer.clusterID.isEmpty else {
             isComplete = false
             return
         }
-        clusterIDs.append(String(clusterID.unicodeScalars.prefix(ClusterService.textByteCountMax)))
+        answers.append(answer)
     }
 }

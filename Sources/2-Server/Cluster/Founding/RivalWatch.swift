@@ -14,15 +14,17 @@ final class RivalWatch {
 
     private let node: NodeContext
     private let peers: PeerTable
+    private let search: MemberSearch
     private let discovery: Discovery
     private let file: FoundingFile
     private var refusal: RivalRecord?
     private var sightings: [String] = []
     private var searchAt: Nanoseconds
 
-    init(node: NodeContext, peers: PeerTable) {
+    init(node: NodeContext, peers: PeerTable, search: MemberSearch) {
         self.node = node
         self.peers = peers
+        self.search = search
         discovery = Discovery(environment: node.environment, limits: node.limits)
         file = FoundingFile(node.configuration, node.environment)
         searchAt = node.clock.now + .milliseconds(Self.rivalSearchMilliseconds)
@@ -37,12 +39,9 @@ final class RivalWatch {
 
     /// A node needs no peers to resume. Whoever names some expects their cluster, though, and must not get another one.
     static func refuseForeignPeers(
-        of identity: NodeIdentity, _ configuration: NodeConfiguration, _ environment: Environment
-    ) async throws(NodeError) {
-        let discovery = Discovery(environment: environment, limits: configuration.limits)
-        let found = await completed {
-            PeerClusters.ask(configuration.peers, discovery, on: environment.network, completion: $0)
-        }
+        _ found: [PeerClusters], of identity: NodeIdentity, _ configuration: NodeConfiguration,
+        _ environment: Environment
+    ) throws(NodeError) {
         let clusterIDs = found.flatMap(\.clusterIDs)
         guard !clusterIDs.contains(identity.clusterID), let rival = clusterIDs.first else { return }
         let names = found.filter { $0.clusterIDs.contains(rival) }.map(\.name.description)
@@ -57,7 +56,8 @@ final class RivalWatch {
         guard let refusal, let name = refusal.peers.first else { return nil }
         return
             "it serves no clients, because its peer \(name) was last seen in another cluster, \(refusal.rivalClusterID): "
-            + "empty this node's data directory to join that one, or remove the peer from --peers to keep this one"
+            + "let the peer join this cluster, or remove the peer from --peers. Keep this node's data directory, which may "
+            + "have the only data"
     }
 
     /// Called a few times a second.
@@ -66,9 +66,12 @@ final class RivalWatch {
         searchAt = .max
         let own = peers.membership.state.members.filter {
             $0.nodeID == node.id || peers.inboundStreams[$0.nodeID] != nil
-        }.map(\.address)
-        let names = node.configuration.peers.filter { !own.contains($0.description) }
-        PeerClusters.ask(names, discovery, on: node.environment.network) { [weak self] in self?.take($0) }
+        }.map { $0.nodeID == node.id ? node.address : peers.address(of: $0.nodeID) }
+        let names = node.configuration.peers.filter { !own.contains($0) }
+        PeerClusters.ask(names, DiscoveryRequest(), discovery, on: node.environment.network) { [weak self] found in
+            self?.take(found)
+            self?.search.take(found)
+        }
     }
 
     private func take(_ found: [PeerClusters]) {

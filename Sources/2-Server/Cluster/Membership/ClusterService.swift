@@ -22,7 +22,15 @@ struct ClusterService {
 
     func register(on router: Router) {
         survey.router = router
-        router.serve { (call, _: DiscoveryRequest) in call.respond(discoveryResponse) }
+        router.relay.ownID = node.id
+        router.relay.address = { [peers] in peers.isMember($0) ? peers.address(of: $0) : nil }
+        router.serve { (call, request: DiscoveryRequest) in
+            var answer = discoveryResponse
+            if request.listsContacts, !node.configuration.injectedBugs.contains(.listsNoContacts) {
+                answer.contacts = peers.contacts
+            }
+            call.respond(answer)
+        }
         router.serve { (call, request: ClusterStatusRequest) in
             guard request.allGroups, !peers.membership.isUndivided else { return call.respond(status) }
             survey.complete(status) { call.respond($0) }

@@ -210,7 +210,9 @@ final class MembershipReconciler {
         let pause = Nanoseconds.milliseconds(node.limits.node.proposalTimeoutMilliseconds)
         guard now >= since + pause, now >= askedWhetherRemovedAt + pause else { return }
         askedWhetherRemovedAt = now
-        let others = membership.state.members.filter { $0.nodeID != node.id }.compactMap { HostPort($0.address) }
+        let others = membership.state.members.filter { $0.nodeID != node.id }.compactMap {
+            peers.address(of: $0.nodeID)
+        }
         guard let target = others.randomElement(using: &node.random) else { return }
         let client = NodeClient(
             environment: node.environment, limits: node.limits.wire, target: target,

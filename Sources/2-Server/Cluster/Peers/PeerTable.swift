@@ -1,8 +1,23 @@
 import RaftoralBase
+import RaftoralMessages
 import RaftoralTransport
 
 /// The other nodes: who is a member, where each one is, its stream to this node, and when it was last heard.
 final class PeerTable {
+    /// An address that a search has found for a member is used for so long, unless the search finds it again.
+    static let foundAddressMilliseconds: UInt64 = 15_000
+    /// The members for which a node keeps such an address.
+    static let foundAddressCountMax = 1_024
+
+    private struct FoundAddress {
+        var address: HostPort
+        /// What the membership had then. A later record is newer than this finding.
+        var recorded: HostPort?
+        /// The peer has answered there. Otherwise another member has a stream from it, whose sender may be gone.
+        var isFirstHand: Bool
+        var until: Nanoseconds
+    }
+
     let membership: MembershipMachine
     let links: PeerLinks
     private let node: NodeContext
@@ -16,6 +31,8 @@ final class PeerTable {
     private var unlinkedSince = FlatMap<NodeID, Nanoseconds>()
     /// Addresses that peers gave of themselves; used until the membership has them.
     private var greetedAddresses = FlatMap<NodeID, HostPort>()
+    /// What `MemberSearch` has found, where that differs from the membership.
+    private var foundAddresses = FlatMap<NodeID, FoundAddress>()
 
     init(node: NodeContext, groups: [RaftGroup], membership: MembershipMachine, links: PeerLinks) {
         self.node = node
@@ -29,6 +46,7 @@ final class PeerTable {
     func address(of peer: NodeID) -> HostPort? {
         // A node that was started with another address is heard from there before the membership has it.
         if inboundStreams[peer] != nil, let greeted = greetedAddresses[peer] { return greeted }
+        if let found = foundAddresses[peer] { return found.address }
         // A removed node has no address in the membership, and gets messages until its groups are without it.
         return membership.address(of: peer) ?? greetedAddresses[peer] ?? links.address(of: peer)
     }
@@ -36,6 +54,40 @@ final class PeerTable {
     /// Opens the stream to the peer, which tells it this node's address.
     func greet(_ peer: NodeID) {
         if peer != node.id, let address = address(of: peer) { links.greet(peer, at: address) }
+    }
+
+    // MARK: - Members that have moved
+
+    /// True if the peer is dialed at another address from now on.
+    func didFind(_ peer: NodeID, at address: HostPort, isFirstHand: Bool) -> Bool {
+        let (known, former) = (foundAddresses[peer], self.address(of: peer))
+        guard isFirstHand || known?.isFirstHand != true,
+            known != nil || foundAddresses.count < Self.foundAddressCountMax
+        else { return false }
+        let recorded = membership.address(of: peer)
+        let found = FoundAddress(
+            address: address, recorded: recorded, isFirstHand: isFirstHand,
+            until: node.clock.now + .milliseconds(Self.foundAddressMilliseconds))
+        foundAddresses[peer] = address == recorded ? nil : found
+        return self.address(of: peer) != former
+    }
+
+    /// The peers whose address is known from a stream or a search.
+    var locatedPeers: [NodeID] { inboundStreams.map(\.key) + foundAddresses.map(\.key) }
+
+    /// The members with a stream to this node. The voters come first, because one of them will lead.
+    var contacts: [MemberContact] {
+        let present = inboundStreams.map(\.key).filter(isMember)
+        let voters = Set(groups.flatMap(\.configuration.voters))
+        return (present.filter(voters.contains) + present.filter { !voters.contains($0) })
+            .prefix(DiscoveryResponse.contactCountMax)
+            .compactMap { peer in address(of: peer).map { MemberContact(nodeID: peer, address: $0.description) } }
+    }
+
+    func forgetFoundAddresses(_ now: Nanoseconds) {
+        for (peer, found) in foundAddresses where now >= found.until || found.recorded != membership.address(of: peer) {
+            foundAddresses[peer] = nil
+        }
     }
 
     // MARK: - Liveness

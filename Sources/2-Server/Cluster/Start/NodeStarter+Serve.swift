@@ -47,7 +47,8 @@ extension NodeStarter {
                 let fetch = StoreFetch(
                     starter: self, identity: identity, group: id, logs: opened.recovered, token: token ?? random.next())
                 token = fetch.token
-                try await fetch.repair(error, from: StartHandshake.members(membership, membershipEntries), for: machine)
+                let known = StartHandshake.members(membership, membershipEntries, found: foundMembers)
+                try await fetch.repair(error, from: known, for: machine)
                 recovery = try await recover(id, into: machine, opened)
             }
             groups.append(try makeGroup(id, identity, machine, recovery))
@@ -59,7 +60,7 @@ extension NodeStarter {
                 + membership.state.positionsOfRemovedGroups)
         // A node that changes its group does not wait for members that are down. Each refuses it until it has shaken hands.
         if members == nil, inheritance == nil {
-            let known = StartHandshake.members(membership, membershipEntries)
+            let known = StartHandshake.members(membership, membershipEntries, found: foundMembers)
             try await StartHandshake(
                 environment: environment, limits: configuration.limits, directory: configuration.dataDirectory,
                 request: HandshakeRequest(clusterID: identity.clusterID, instance: instance)

@@ -41,6 +41,8 @@ final class NodeStarter {
     /// Nil unless the node changes its group.
     let inheritance: Inheritance?
     let turns: NodeTurns
+    /// The members that `--peers` has led to. They may have moved since the data directory was written.
+    var foundMembers: [MembershipRecord] = []
     var openedLog: DurableLog?
     var openedStores: [GroupID: StateStore] = [:]
     private(set) lazy var log = RateLimitedLogger(
@@ -120,7 +122,7 @@ final class NodeStarter {
             guard !configuration.peers.isEmpty else {
                 throw .joinRefused(
                     reason: "\(configuration.dataDirectory) is that of a node that its cluster has let go, and goes on "
-                        + "as another member of it: name others by --peers, or empty the directory")
+                        + "as another member of it: name others by --peers, or give a new --data-dir")
             }
             try onStorage { () throws(StorageError) in try dataDirectory.dropData() }
         }
@@ -146,7 +148,16 @@ final class NodeStarter {
         let mode = StartMode.resume(bootstrapFlagIgnored: configuration.bootstrap)
         report(.starting(address: listener.address, mode: mode))
         try BootstrapGuard.refuseIfClaimed(configuration, environment)
-        try await RivalWatch.refuseForeignPeers(of: identity, configuration, environment)
+        let discovery = Discovery(environment: environment, limits: configuration.limits)
+        let request = DiscoveryRequest(listsContacts: true)
+        let found = await completed {
+            PeerClusters.ask(configuration.peers, request, discovery, on: environment.network, completion: $0)
+        }
+        try RivalWatch.refuseForeignPeers(found, of: identity, configuration, environment)
+        if !configuration.injectedBugs.contains(.shakesHandsAtOldAddresses) {
+            foundMembers = found.flatMap(\.answers).filter { $0.clusterID == identity.clusterID }
+                .flatMap(\.memberAddresses).map { MembershipRecord(nodeID: $0, address: $1.description) }
+        }
         report(.nodeID(identity.nodeID, assigned: .own))
         return try await serve(identity, advertised, try openStorage(), members: nil)
     }

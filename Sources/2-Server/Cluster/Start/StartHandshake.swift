@@ -15,10 +15,18 @@ struct StartHandshake {
     let request: HandshakeRequest
 
     /// The members of the cluster with all entries of the directory's log, committed or not: where to ask, nothing else.
-    static func members(_ membership: MembershipMachine, _ entries: [Entry]) -> [MembershipRecord] {
+    /// - Parameter found: a member that has moved is asked at both addresses.
+    static func members(_ membership: MembershipMachine, _ entries: [Entry], found: [MembershipRecord])
+        -> [MembershipRecord]
+    {
         let latest = MembershipMachine(membership.state)
         for entry in entries where entry.kind == .normal { try? latest.replay(entry.data, at: entry.index, from: nil) }
-        return latest.state.members
+        var members = latest.state.members
+        for member in found
+        where !members.contains(where: { $0.nodeID == member.nodeID && $0.address == member.address }) {
+            members.append(member)
+        }
+        return members
     }
 
     func shake(with members: [MembershipRecord]) async throws(NodeError) {
@@ -59,12 +67,16 @@ struct StartHandshake {
 
     /// `completion`: nil without an answer.
     private func ask(_ client: NodeClient, completion: @escaping (HandshakeResponse?) -> Void) {
-        client.call(
-            RaftServicePath.handshake, request, HandshakeResponse.self,
-            timeout: .milliseconds(limits.node.handshakeTimeoutMilliseconds)
-        ) { result in
-            client.close()
-            completion(try? result.get())
+        // A slow name server must not let a copy pass.
+        let patience = Nanoseconds.milliseconds(limits.reactor.lookupMillisecondsMax)
+        environment.network.afterLookup(of: client.target, within: patience, on: environment.clock) {
+            client.call(
+                RaftServicePath.handshake, request, HandshakeResponse.self,
+                timeout: .milliseconds(limits.node.handshakeTimeoutMilliseconds)
+            ) { result in
+                client.close()
+                completion(try? result.get())
+            }
         }
     }
 }

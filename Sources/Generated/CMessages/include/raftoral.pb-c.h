@@ -70,6 +70,7 @@ typedef struct Raftoral__FoundingRecord Raftoral__FoundingRecord;
 typedef struct Raftoral__RivalRecord Raftoral__RivalRecord;
 typedef struct Raftoral__DiscoveryRequest Raftoral__DiscoveryRequest;
 typedef struct Raftoral__DiscoveryResponse Raftoral__DiscoveryResponse;
+typedef struct Raftoral__MemberContact Raftoral__MemberContact;
 typedef struct Raftoral__WorkflowCommand Raftoral__WorkflowCommand;
 typedef struct Raftoral__ExecutionInput Raftoral__ExecutionInput;
 typedef struct Raftoral__WorkflowStart Raftoral__WorkflowStart;
@@ -1406,10 +1407,14 @@ struct  Raftoral__RivalRecord
 struct  Raftoral__DiscoveryRequest
 {
   ProtobufCMessage base;
+  /*
+   * for a member that looks for the others, because their addresses may have changed
+   */
+  protobuf_c_boolean lists_contacts;
 };
 #define RAFTORAL__DISCOVERY_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__discovery_request__descriptor) \
-     }
+    , 0 }
 
 
 /*
@@ -1437,10 +1442,29 @@ struct  Raftoral__DiscoveryResponse
    * empty when unknown
    */
   char *leader_address;
+  /*
+   * on request: up to 64 members with a stream to this node, the voters first
+   */
+  size_t n_contacts;
+  Raftoral__MemberContact **contacts;
 };
 #define RAFTORAL__DISCOVERY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__discovery_response__descriptor) \
-    , 0, RAFTORAL__RAFT_ROLE__FOLLOWER, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+    , 0, RAFTORAL__RAFT_ROLE__FOLLOWER, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL }
+
+
+/*
+ * A member, and the address that it has given of itself. The membership may not have that address yet.
+ */
+struct  Raftoral__MemberContact
+{
+  ProtobufCMessage base;
+  uint64_t node_id;
+  char *address;
+};
+#define RAFTORAL__MEMBER_CONTACT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__member_contact__descriptor) \
+    , 0, (char *)protobuf_c_empty_string }
 
 
 typedef enum {
@@ -4702,6 +4726,25 @@ Raftoral__DiscoveryResponse *
 void   raftoral__discovery_response__free_unpacked
                      (Raftoral__DiscoveryResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__MemberContact methods */
+void   raftoral__member_contact__init
+                     (Raftoral__MemberContact         *message);
+size_t raftoral__member_contact__get_packed_size
+                     (const Raftoral__MemberContact   *message);
+size_t raftoral__member_contact__pack
+                     (const Raftoral__MemberContact   *message,
+                      uint8_t             *out);
+size_t raftoral__member_contact__pack_to_buffer
+                     (const Raftoral__MemberContact   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__MemberContact *
+       raftoral__member_contact__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__member_contact__free_unpacked
+                     (Raftoral__MemberContact *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__WorkflowCommand methods */
 void   raftoral__workflow_command__init
                      (Raftoral__WorkflowCommand         *message);
@@ -6749,6 +6792,9 @@ typedef void (*Raftoral__DiscoveryRequest_Closure)
 typedef void (*Raftoral__DiscoveryResponse_Closure)
                  (const Raftoral__DiscoveryResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__MemberContact_Closure)
+                 (const Raftoral__MemberContact *message,
+                  void *closure_data);
 typedef void (*Raftoral__WorkflowCommand_Closure)
                  (const Raftoral__WorkflowCommand *message,
                   void *closure_data);
@@ -7711,6 +7757,7 @@ extern const ProtobufCMessageDescriptor raftoral__founding_record__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__rival_record__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__discovery_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__discovery_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__member_contact__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_command__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__execution_input__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor;

@@ -9,7 +9,9 @@ final class ChurnTests: XCTestCase {
             var options = SimulationOptions(seed: seed)
             options.faultSeconds = 30
             options.isChurning = true
+            options.movesAllNodes = seed % 2 == 0
             let outcome = simulate(options)
+            if options.movesAllNodes { XCTAssertGreaterThan(outcome.statistics.movesOfAll, 0, "seed \(seed)") }
             XCTAssertNil(outcome.violation, "seed \(seed)")
             XCTAssertGreaterThan(outcome.statistics.variableOperations, 0, "seed \(seed)")
         }

@@ -28,14 +28,15 @@ extension Simulation {
     /// Between two requests of an operator who got no answer, or none that helps.
     private static let askPause = Nanoseconds.seconds(5)
 
-    private var present: [SimulatedMember] { members.filter { $0.state != .removed && !$0.isLost } }
+    var present: [SimulatedMember] { members.filter { $0.state != .removed && !$0.isLost } }
 
     var canGrow: Bool { members.count < Self.memberCountMax && present.count < Self.presentCountMax }
 
     /// A machine is lost, a fresh one joins, and the lost one is removed.
     func replaceNode(_ choice: inout SeededRandom) {
         let present = present
-        guard canGrow, present.count >= 3, leaving == nil, present.allSatisfy({ $0.state == .running }),
+        guard canGrow, present.count >= 3, leaving == nil, !moves.needsEveryMember,
+            present.allSatisfy({ $0.state == .running }),
             let victim = choice.pick(present), let id = victim.nodeID, canLose(id, among: present)
         else { return }
         victim.lose()
@@ -67,23 +68,6 @@ extension Simulation {
                 operate(on: asked, ClusterServicePath.remove, RemoveRequest(nodeID: id), RemoveResponse.self)
             }
             keepAskingToRemove(leaver)
-        }
-    }
-
-    /// One at a time: nodes that all move while none of them sees another have lost each other.
-    func moveNode(_ choice: inout SeededRandom, after delay: Nanoseconds) {
-        guard let mover = choice.pick(present.filter { $0.state == .running }), lastMoveIsKnown else { return }
-        lastMoved = mover
-        mover.move()
-        mover.end(silently: false, losesUnsynced: false)
-        startAgain(mover, after: delay)
-    }
-
-    private var lastMoveIsKnown: Bool {
-        guard let mover = lastMoved, mover.state != .removed, !mover.isLost else { return true }
-        return present.allSatisfy { member in
-            guard let node = member.node, let id = mover.nodeID else { return false }
-            return node.status.members.contains { $0.nodeID == id && $0.address == mover.address.description }
         }
     }
 

@@ -66,7 +66,7 @@ extension Simulation {
         case .copyDisk: copyDisk(of: victim, .beside, fault, &choice)
         case .olderDisk: copyDisk(of: victim, .older, fault, &choice)
         case .replaceNode: replaceNode(&choice)
-        case .moveNode: moveNode(&choice, after: fault.duration)
+        case .moveNode: moves.move(&choice, after: fault.duration)
         case .backUp: if let groups { groups.disasters.backUp() } else { backups.fetch(from: victim) }
         case .loseMajority:
             if let groups {
@@ -139,7 +139,8 @@ extension Simulation {
     /// Leaves at least three: with fewer, one crash would stop everything.
     private func removeNode(_ choice: inout SeededRandom) {
         let present = members.filter { $0.nodeID != nil && $0.state != .removed }
-        guard present.count > 3, leaving == nil, damage == nil, let leaver = choice.pick(present),
+        guard present.count > 3, leaving == nil, damage == nil, !moves.needsEveryMember,
+            let leaver = choice.pick(present),
             let id = leaver.nodeID, groups?.mayLeave(leaver) != false,
             let asked = choice.pick(present.filter { $0 !== leaver && $0.state == .running })
         else { return }

@@ -38,6 +38,7 @@ final class Simulation {
     private(set) lazy var backups = Backups(self)
     private(set) lazy var disasters = Disasters(self)
     private(set) lazy var fullDisks = FullDisks(self)
+    private(set) lazy var moves = AddressMoves(self)
     private(set) lazy var groups = SimulatedGroups(self)
     var statistics = SimulationStatistics()
     /// Outside the cluster, by their hosts.
@@ -45,8 +46,6 @@ final class Simulation {
     /// Faults continue, or have ended.
     var isRough = false
     private var usedIDs: [NodeID: Int] = [:]
-    /// Who was moved to another address last.
-    var lastMoved: SimulatedMember?
     /// Who is being removed from the cluster, and since when. One at a time.
     var leaving: (member: SimulatedMember, since: Nanoseconds)? { didSet { disturb() } }
     var damage: Damage? { didSet { disturb() } }
@@ -196,6 +195,7 @@ final class Simulation {
 
     private func inflictFaults() {
         scheduleFaults()
+        if options.movesAllNodes { moves.scheduleMoveOfAll() }
         archive?.beginFaults(with: self)
         let begin = world.now
         let end = begin + .seconds(options.faultSeconds)
@@ -403,6 +403,7 @@ final class Simulation {
             peers: isFirst ? [] : others.map(\.address), discoveryTimeoutSeconds: 10, hostName: member.host,
             limits: limits(of: member.slot))
         configuration.repairsFromPeers = isRepairing
+        moves.configure(&configuration, of: member)
         if member.joinedGroup == .spare {
             configuration.isSpare = true
         } else {

@@ -36,6 +36,8 @@ public struct SimulationOptions: Sendable {
     public var weights: [Fault.Kind: Int]?
     /// The members change all the time, and all who are to stay have to be voters or learners of every group at the end.
     public var isChurning = false
+    /// Under churn: all nodes change their addresses at once, at least one time. Otherwise a third of the moves do.
+    package var movesAllNodes = false
     /// See `playOnly`.
     private(set) var onlyScenarios: [ScenarioKind]?
     /// Nil: as the seed draws it.
@@ -243,7 +245,7 @@ public struct Fault: Sendable, CustomStringConvertible {
         case depose
         /// Under churn only: a machine is lost for good, and another one takes its place.
         case replaceNode
-        /// Under churn only: a node is started again at another address.
+        /// Under churn only: one node, or every node, is started again at another address.
         case moveNode
         /// An operator fetches a backup. The run ends with a restore of the newest one.
         case backUp

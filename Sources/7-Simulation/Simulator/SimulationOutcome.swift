@@ -51,6 +51,8 @@ public struct SimulationStatistics: Sendable {
     public var restores = 0
     /// New clusters that `cluster recover` has made.
     public var recoveries = 0
+    /// How often all nodes have changed their addresses at once.
+    var movesOfAll = 0
     /// How often all disks were full at once.
     public var fullDisks = 0
     /// The links of all chains, and those of them that are gaps, or below the floor.

@@ -26,6 +26,7 @@ extension SimulationOutcome {
         if s.addedGroups + s.splits + s.abortedSplits > 0 {
             text += " added \(s.addedGroups) splits \(s.splits) aborts \(s.abortedSplits) (\(s.thawedSplits) frozen)"
         }
+        if s.movesOfAll > 0 { text += " all moved \(s.movesOfAll)" }
         if s.halvings > 0 { text += " halvings \(s.halvings) families \(s.families) crossings \(s.crossings)" }
         if s.archivedObjects > 0 {
             text += " archived \(s.archivedObjects) gaps \(s.gaps) pruned \(s.prunedObjects) extracts \(s.extracts)"

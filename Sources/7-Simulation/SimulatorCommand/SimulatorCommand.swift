@@ -98,6 +98,9 @@ struct SimulatorCommand: ProgramCommand {
         "--churn --storm", help: "Nodes join, leave, move and are replaced all the time.")
     var churn = false
 
+    @Flag(help: "With --churn or --equal-nodes: in every seed, all nodes change their addresses at once.")
+    var allMove = false
+
     @Flag(help: "Print a line for each seed, with its trace hash.")
     var trace = false
 
@@ -135,6 +138,7 @@ struct SimulatorCommand: ProgramCommand {
         if churn, groups == true || shards == true {
             throw UsageError("--churn has one group: leave out --groups and --shards")
         }
+        if allMove, !churn, !equalNodes { throw UsageError("--all-move needs --churn or --equal-nodes") }
         if shards == true, groups == false {
             throw UsageError("--shards needs several groups: leave out --no-groups")
         }
@@ -214,6 +218,7 @@ struct SimulatorCommand: ProgramCommand {
         options.faultSeconds = seconds ?? (options.usesGroups ? 30 : 60)
         options.nodeCount = nodes
         options.isChurning = churn
+        options.movesAllNodes = allMove
         options.usesWorkers = workers
         if onlyWorkers {
             options.clientCount = 0
@@ -232,7 +237,7 @@ struct SimulatorCommand: ProgramCommand {
                 ? [.plannedGroups, .cutOffGroups, .unseenSplit] : [options.usesGroups ? .randomGroups : .random]
             options.onlyFailover = stories[Int(seed % UInt64(stories.count))]
         }
-        if equalNodes { options.onlyFounding = FoundingStory(seed: seed) }
+        if equalNodes { options.onlyFounding = allMove ? .allMoved : FoundingStory(seed: seed) }
         if groupStories { options.play(GroupStory.allCases[Int(seed % UInt64(GroupStory.allCases.count))]) }
         if groupStories, shards == true {
             options.play(ShardStory.allCases[Int(seed % UInt64(ShardStory.allCases.count))])

@@ -92,6 +92,9 @@ final class EqualMachine: @unchecked Sendable {
         site.world.schedule(after: time) { [weak self] in self?.start() }
     }
 
+    /// Precondition: this machine has not started yet.
+    func takeDisk(_ copy: FaultDisk) { disk = copy }
+
     func loseDisk(for time: Nanoseconds) {
         crash(for: time, losesPower: site.random.chance(perMille: 300))
         log.record("loses its disk")

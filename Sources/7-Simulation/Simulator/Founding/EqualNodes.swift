@@ -11,6 +11,7 @@ final class EqualNodes {
     static let nonVoterRule = "a non-voter never votes"
     static let guardRule = "a second cluster stops"
     static let lossRule = "nothing acknowledged is lost"
+    static let copyRule = "a copy of a disk takes no part"
     static let commonName = "all"
     private static let port: UInt16 = 7000
 

@@ -23,6 +23,8 @@ package enum FoundingStory: CaseIterable, Sendable {
     case outgrown
     /// A node with `--bootstrap` loses its disk behind a partition.
     case secondBootstrap
+    /// All nodes come back under other names, as containers do that are recreated.
+    case allMoved
 
     /// Most seeds have random faults.
     package init(seed: UInt64) {
@@ -43,6 +45,7 @@ package enum FoundingStory: CaseIterable, Sendable {
         case .staleName: site.playStaleName()
         case .outgrown: site.playOutgrown()
         case .secondBootstrap: site.playSecondBootstrap()
+        case .allMoved: RecreatedMachines(site).play()
         }
     }
 }

@@ -20,6 +20,9 @@ extension InjectedBug {
         foundingBug(
             "calling members do not stop --bootstrap", .ignoresCallingMembers, .secondBootstrap, EqualNodes.guardRule),
         foundingBug("a restart forgets the calling members", .forgetsClaim, .secondBootstrap, EqualNodes.guardRule),
+        foundingBug("moved nodes do not search", .searchesNoMembers, .allMoved, EqualNodes.settlingRule),
+        foundingBug("a member hides where the others are", .listsNoContacts, .allMoved, EqualNodes.settlingRule),
+        foundingBug("a copy asks only old addresses", .shakesHandsAtOldAddresses, .allMoved, EqualNodes.copyRule),
     ]
 
     private static func foundingBug(

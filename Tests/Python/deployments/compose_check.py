@@ -105,3 +105,38 @@ def test_the_data_outlives_down(compose):
     compose.up()
     settle()
     assert shell("raftoral variable get color") == "green"
+
+
+def test_commands_reach_all_members_through_one_published_port(compose):
+    until_success("raftoral cluster status | grep '3 of 3 nodes answer'")
+    shell("raftoral cluster verify")
+
+
+def test_a_command_as_pid_1_ends_at_sigterm(compose):
+    start = "workflow start --type Order --task-queue nobody --id waiting --wait --address node1:5001"
+    shell(f"podman run --detach --name waiting --network trial_default raftoral {start}")
+    until_success("raftoral workflow describe waiting")
+    assert shell("podman kill --signal TERM waiting >/dev/null; podman wait waiting") == "143"
+
+
+@pytest.mark.parametrize(("flags", "has_warning"), [("", False), ("--memory 1GiB", True)])
+def test_a_node_knows_the_memory_limit_of_its_container(project, flags, has_warning):
+    name = shell(f"podman run --detach --network none --memory 256m raftoral --address 127.0.0.1:5001 --bootstrap {flags}")
+    until_success(f"podman exec {name} raftoral variable put color green")
+    assert ('limit="256 MiB"' in shell(f"podman stop {name}; podman logs {name} 2>&1")) == has_warning
+
+
+def test_dev_names_the_flag_that_a_published_port_needs(project):
+    without = shell("podman run --detach --network none raftoral dev")
+    until_success(f"podman logs {without} 2>&1 | grep -F -e '--ip 0.0.0.0'")
+    reachable = shell("podman run --detach --publish 127.0.0.1:8233:7233 raftoral dev --ip 0.0.0.0")
+    until_success("raftoral variable put color green --address 127.0.0.1:8233")
+    shell(f"podman stop {without} {reachable}")
+
+
+def test_a_mounted_folder_must_belong_to_the_uid_that_the_node_names(project):
+    node = f"--network none --volume {HOME}/folder:/data raftoral --address 127.0.0.1:5001 --bootstrap"
+    assert "uid 5001" in shell(f"mkdir folder; ! podman run --rm {node} 2>&1")
+    name = shell(f"install -d -o 5001 -m 700 folder; podman run --detach {node}")
+    until_success(f"podman exec {name} raftoral variable put color green")
+    shell(f"podman stop {name}; test -f folder/raftoral-data/identity")

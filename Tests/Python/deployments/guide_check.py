@@ -4,7 +4,7 @@ import pytest
 
 from deployments.ledger import ledger
 from deployments.podman import Project
-from deployments.sandbox import printed, run, shell, until_success, wait_for_voters
+from deployments.sandbox import printed, run, shell, until, until_success, wait_for_voters
 
 SERVICES = ["raftoral-1", "raftoral-2", "raftoral-3"]
 PORTS = "127.0.0.1:5001,127.0.0.1:5002,127.0.0.1:5003"
@@ -51,7 +51,13 @@ def test_a_lost_first_volume_costs_the_others_no_data(compose):
     compose.up("--no-recreate")
     until_success("raftoral variable put other cluster")
     assert run("raftoral variable get shade").returncode != 0
+    compose("restart raftoral-2 raftoral-3")
+    until("the second node refuses its peer", lambda: compose.inspect("raftoral-2", "{{.State.Status}}") == "exited")
+    advice = shell("podman logs guide-raftoral-2-1 2>&1").rpartition("✗")[2]
+    assert "Keep this directory" in advice and "empty" not in advice
 
     shell("""sed -i 's/"--bootstrap"/"--peers", "raftoral-2:5001,raftoral-3:5001"/' guide/docker-compose.yml""")
     shell(f"cd guide; docker() {{ docker-compose \"${{@:2}}\"; }}\n{printed('containers.md', 'A lost volume')}")
     assert until_success("raftoral variable get shade") == "dark"
+    shell("raftoral cluster replace 1 4 </dev/null")
+    assert sorted(wait_for_voters(3).values()) == [2, 3, 4]

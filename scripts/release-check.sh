@@ -166,8 +166,11 @@ copies() { make bench NAME=copies && make bench NAME=large-calls; }
 tenants() { make bench NAME=tenants; }
 exports() { make bench NAME=import && make bench NAME=cutover; }
 soak() { make bench NAME=soak; }
+# In all parts, tests run the further seeds and variants that `make test` leaves out.
+export RAFTORAL_VARIANTS=all
+variants() { PYTEST_ADDOPTS+=" -m variant" scripts/test.sh xctest python simulator; }
 
-all=(dist packages cluster versions migration adapters examples tutorials simulate fuzz models kills churn cold equal temporal moving
+all=(variants dist packages cluster versions migration adapters examples tutorials simulate fuzz models kills churn cold equal temporal moving
     everything promotion splits failover image compose guide systemd kubernetes ui seaweedfs jwt login cutover bounds repairs address thread
     benchmarks copies tenants exports functions soak)
 parts=("$@")

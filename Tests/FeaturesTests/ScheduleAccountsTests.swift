@@ -1,3 +1,4 @@
+import Foundation
 import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
@@ -85,8 +86,18 @@ final class ScheduleAccountsTests: XCTestCase {
     }
 
     func test_pausesAndUpdatesDuringACatchUpAreBounded() throws {
+        try pauseAndUpdateDuringACatchUp(.skip, later: .bufferAll)
+        // This one is refused only after 100,000 overdue times.
+        if ProcessInfo.processInfo.environment["RAFTORAL_VARIANTS"] == "all" {
+            try pauseAndUpdateDuringACatchUp(.allowAll, later: nil)
+        }
+    }
+
+    private func pauseAndUpdateDuringACatchUp(
+        _ policy: Temporal.ScheduleOverlapPolicy, later: Temporal.ScheduleOverlapPolicy?
+    ) throws {
         let bench = try ScheduleBench()
-        try bench.create("@every 1s", .allowAll, window: 1_000_000)
+        try bench.create("@every 1s", policy, window: 1_000_000)
         bench.now += 110_000
         for _ in 0..<ScheduleProgress.pauseCountMax + 3 {
             bench.patch(.init(pause: "rest"))
@@ -96,6 +107,7 @@ final class ScheduleAccountsTests: XCTestCase {
         }
         XCTAssertEqual(bench.progress.pauses.count, ScheduleProgress.pauseCountMax)
         XCTAssertEqual(bench.progress.droppedCount, 3)
+        if let later { XCTAssertEqual(try bench.update { $0.policies.overlapPolicy = later }, .done) }
         let result = try bench.update { $0.definition.spec = .init() }
         guard case .refused(.precondition) = result else { return XCTFail("\(result)") }
     }

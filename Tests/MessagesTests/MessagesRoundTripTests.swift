@@ -1,12 +1,14 @@
+import Foundation
 import RaftoralBase
 import RaftoralMessages
 import XCTest
 
 final class MessagesRoundTripTests: XCTestCase {
     func test_whatWasDecodedIsWrittenAsItCame() throws {
+        let seedCount: UInt64 = ProcessInfo.processInfo.environment["RAFTORAL_VARIANTS"] == "all" ? 300 : 30
         for message in MessageUnderTest.all {
             for fill in RandomValues.Fill.allCases {
-                for seed in 0..<UInt64(fill == .nothing ? 20 : 300) {
+                for seed in 0..<(fill == .nothing ? 20 : seedCount) {
                     var values = RandomValues(seed: seed, fill: fill)
                     let bytes = message.draw(&values)
                     let outcome = try message.decode(bytes)

@@ -7,11 +7,14 @@ import subprocess
 import sys
 import tempfile
 import uuid
+import zlib
 
 import pytest
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 GO_PACKAGES = pathlib.Path("/usr/share/gocode")
+# Files with a long test begin within this first share of a run, so that no worker begins one when the others are done.
+LONG_FILES_SHARE = 0.6
 generated = None
 
 # A failed assertion in these helpers shows its values, as in a test.
@@ -23,6 +26,7 @@ pytest.register_assert_rewrite(
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "long: takes half a minute or more, so its file starts early")
+    config.addinivalue_line("markers", "variant: repeats a check in another setting; runs only with RAFTORAL_VARIANTS=all")
     os.environ.setdefault("RAFTORAL", str(REPOSITORY / ".build/debug/raftoral"))
     # The developer's own would send the program and the SDKs to another server.
     for name in [name for name in os.environ if name.startswith("TEMPORAL_") and "VERSION_CHECK" not in name]:
@@ -44,13 +48,13 @@ def pytest_configure(config):
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(REPOSITORY / "Tests/Python"), os.environ.get("PYTHONPATH")]))
 
 
-def pytest_collection_modifyitems(items):
-    """Files with a long test come first, so that no worker begins one when the others are done.
-
-    Then the file's name decides. By folder, all the heavy tests of `faults` would run at once.
-    """
+def pytest_collection_modifyitems(config, items):
+    """Leaves out the further variants, and orders the files by a hash: by name, the heavy tests of one topic would run at once."""
+    if os.environ.get("RAFTORAL_VARIANTS") != "all":
+        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("variant")])
+        items[:] = [item for item in items if not item.get_closest_marker("variant")]
     long_files = {item.path for item in items if item.get_closest_marker("long")}
-    items.sort(key=lambda item: (item.path not in long_files, item.path.name))
+    items.sort(key=lambda item: zlib.crc32(item.path.name.encode()) * (LONG_FILES_SHARE if item.path in long_files else 1))
 
 
 def pytest_report_collectionfinish():

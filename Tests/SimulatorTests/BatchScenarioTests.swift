@@ -4,7 +4,7 @@ import XCTest
 
 final class BatchScenarioTests: XCTestCase {
     func testAJobActsOnceOnEachWorkflowThroughCrashes() {
-        for seed: UInt64 in 1...3 {
+        for seed in Variants.seeds(few: 1, all: 3) {
             var options = SimulationOptions(seed: seed)
             options.faultSeconds = 20
             options.weights = [.kill: 2, .powerLoss: 1, .transferLeader: 2]

@@ -11,7 +11,9 @@ final class OracleTests: XCTestCase {
     }
 
     func test_shardsGiveTheOutcomeOfOneGroup() {
-        for seed in UInt64(1)...5 { XCTAssertEqual(findings(seed: seed, delaysMessages: false), [], "seed \(seed)") }
+        for seed in Variants.seeds(few: 2, all: 5) {
+            XCTAssertEqual(findings(seed: seed, delaysMessages: false), [], "seed \(seed)")
+        }
     }
 
     func test_aRemoteMessageThatIsDeliveredLocallyIsADifference() {

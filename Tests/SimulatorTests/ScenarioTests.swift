@@ -4,7 +4,7 @@ import XCTest
 
 final class ScenarioTests: XCTestCase {
     func testEachTimeOfAScheduleHasOneRunThroughCrashes() {
-        for seed: UInt64 in 1...4 {
+        for seed in Variants.seeds(few: 1, all: 4) {
             var options = SimulationOptions(seed: seed)
             options.faultSeconds = 30
             options.weights = [.kill: 2, .powerLoss: 1, .transferLeader: 2]
@@ -16,7 +16,7 @@ final class ScenarioTests: XCTestCase {
     }
 
     func testEachActivityWithoutAWorkflowEndsOnceThroughCrashes() {
-        for seed: UInt64 in 1...3 {
+        for seed in Variants.seeds(few: 1, all: 3) {
             var options = SimulationOptions(seed: seed)
             options.faultSeconds = 15
             options.weights = [.kill: 2, .powerLoss: 1, .transferLeader: 2]

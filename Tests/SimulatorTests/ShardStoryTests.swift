@@ -16,7 +16,8 @@ final class ShardStoryTests: XCTestCase {
     }
 
     func testEveryScenarioEndsInASpreadNamespace() {
-        for kind in ScenarioKind.ordinary + [.drainage, .adoption] where kind.features.isEmpty {
+        let kinds: [ScenarioKind] = ScenarioKind.ordinary + [.drainage, .adoption]
+        for kind in Variants.every(4, of: kinds.filter({ $0.features.isEmpty })) {
             var options = SimulationOptions(seed: 1)
             options.faultSeconds = 2
             options.playAcrossShards(kind)

@@ -70,7 +70,7 @@ final class SimulationTests: XCTestCase {
     }
 
     func testSeedsPass() {
-        for seed in UInt64(1)...6 {
+        for seed in Variants.seeds(few: 2, all: 6) {
             let outcome = run(seed)
             XCTAssertNil(outcome.violation, "seed \(seed)")
             XCTAssertGreaterThan(outcome.statistics.workflowsEnded, 0, "seed \(seed)")
@@ -80,20 +80,21 @@ final class SimulationTests: XCTestCase {
     /// Seeds that have found bugs, with what they found. Faults that are added later change what a seed does; the bugs have
     /// tests of their own where that could be had.
     func testSeedsThatFoundBugs() {
-        // A call that met a GOAWAY between its turn's beginning and end failed with INTERNAL.
-        XCTAssertNil(runWithoutWorkers(82).violation)
-        XCTAssertNil(runWithoutWorkers(84).violation)
-        // A node whose disk failed while it started counted as started.
-        XCTAssertNil(runWithoutWorkers(265).violation)
-        // A node that was out of the directory led another group, and never heard that it was.
-        XCTAssertNil(runWithoutWorkers(940_341).violation)
-        // The voter with the longest log had forgotten that a third one was committed.
-        XCTAssertNil(runWithoutWorkers(940_599).violation)
-        // Two leaders told each other that no majority had room, each because of the other.
-        XCTAssertNil(runWithoutWorkers(970_733).violation)
-        // No disk knew that a change of the members was committed, and the old ones were gone.
-        XCTAssertNil(runWithoutWorkers(1_200_088).violation)
-        XCTAssertNil(runWithoutWorkers(1_200_091).violation)
+        let seeds: [UInt64] = [
+            // A call that met a GOAWAY between its turn's beginning and end failed with INTERNAL.
+            82, 84,
+            // A node whose disk failed while it started counted as started.
+            265,
+            // A node that was out of the directory led another group, and never heard that it was.
+            940_341,
+            // The voter with the longest log had forgotten that a third one was committed.
+            940_599,
+            // Two leaders told each other that no majority had room, each because of the other.
+            970_733,
+            // No disk knew that a change of the members was committed, and the old ones were gone.
+            1_200_088, 1_200_091,
+        ]
+        for seed in Variants.every(4, of: seeds) { XCTAssertNil(runWithoutWorkers(seed).violation, "seed \(seed)") }
     }
 
     /// An entry behind one that added a fourth voter was committed by a leader that still counted three: rightly, but the
@@ -143,7 +144,7 @@ final class SimulationTests: XCTestCase {
     func testTwoProcessesTakeTheSameCourse() throws {
         let runs =
             [3, 5, 52].map { "--seed \($0) --seconds 20" } + ["--seed 1 --features \(Self.allFeatures) --shards"]
-        for arguments in runs {
+        for arguments in Variants.every(3, of: runs) {
             let hashes = try (0..<2).map { _ in try traceLine(arguments) }
             XCTAssertTrue(hashes[0].contains("trace "), hashes[0])
             XCTAssertEqual(hashes[0], hashes[1])

@@ -18,7 +18,7 @@ from faults.workflow_load import Load, check_results, check_values
 from support.digests import check_digests
 
 # By the count of nodes.
-ROUNDS = {3: 20, 1: 10}
+ROUNDS = {3: 10, 1: 4}
 IS_LONG = "RAFTORAL_KILL_ROUNDS" in os.environ
 if IS_LONG:
     ROUNDS = dict.fromkeys(ROUNDS, int(os.environ["RAFTORAL_KILL_ROUNDS"]))

@@ -21,11 +21,16 @@ def language(request):
     return request.param
 
 
-@pytest.fixture(params=[1000, 0], ids=["cached", "uncached"])
-def site(request, processes, address, language):
+@pytest.fixture(params=[pytest.param(1000, id="cached"), pytest.param(0, id="uncached", marks=pytest.mark.variant)])
+def cache_size(request):
+    return request.param
+
+
+@pytest.fixture
+def site(processes, address, language, cache_size):
     from functions.sites import Site
 
-    with Site(processes, address, language, cache=request.param) as opened:
+    with Site(processes, address, language, cache=cache_size) as opened:
         yield opened
 
 

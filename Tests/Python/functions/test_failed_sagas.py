@@ -5,8 +5,14 @@ import pytest
 from functions.sites import Site, failure, needs_raftoral
 from support.nodes import wait_for
 
-pytestmark = needs_raftoral
+pytestmark = [needs_raftoral, pytest.mark.long]
 COMPENSATED = "A saga has compensated with the activity refund"
+
+
+@pytest.fixture(params=["python", pytest.param("typescript", marks=pytest.mark.variant)])
+def language(request):
+    """The node decides these cases. The first one shows that it understands the sagas of each SDK."""
+    return request.param
 
 
 @pytest.fixture
@@ -30,6 +36,7 @@ def fail_and_fix(site, kind):
     return run
 
 
+@pytest.mark.parametrize("language", ["python", "typescript"])
 @pytest.mark.parametrize("kind", ["plain", "invalid", "parent"])
 def test_no_consent_repairs_a_refunded_order(site, kind):
     run = fail_and_fix(site, kind)

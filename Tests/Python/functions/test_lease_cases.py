@@ -116,10 +116,9 @@ def test_19_compensation_follows_the_cancelled_attempt_and_survives_a_crash(site
 
 
 @needs_raftoral
-@pytest.mark.parametrize("cache", [1000, 0])
-def test_23_a_worker_follows_a_restored_history_and_no_key_gets_other_arguments(processes, language, cache):
+def test_23_a_worker_follows_a_restored_history_and_no_key_gets_other_arguments(processes, language, cache_size):
     node = processes.node("--bootstrap", "--data-dir", "old").wait_until_running()
-    with Site(processes, node.address, language, cache=cache, lease=LEASE) as site:
+    with Site(processes, node.address, language, cache=cache_size, lease=LEASE) as site:
         site.worker()
         site.await_events(run := site.start("branches", "named"), "workflow_task_completed")
         site.command("backup", "--out", "backup")

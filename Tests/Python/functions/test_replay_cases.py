@@ -8,6 +8,14 @@ import raftoral
 from functions.sites import failure, needs_raftoral, result
 from support.nodes import wait_for
 
+pytestmark = pytest.mark.long
+
+
+@pytest.fixture(params=[1000, 0], ids=["cached", "uncached"])
+def cache_size(request):
+    """Without the cache each step replays the function, so here that is no further variant."""
+    return request.param
+
 
 def only_python(site):
     if site.language != "python":

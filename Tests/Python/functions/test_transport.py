@@ -50,7 +50,7 @@ def test_25_an_endless_answer_is_refused(language):
         assert probe(language, address, sizes=[1]) == {"INTERNAL": 1}
 
 
-@pytest.mark.parametrize("library", [False, True], ids=["builtin", "library"])
+@pytest.mark.parametrize("library", [False, pytest.param(True, marks=pytest.mark.variant)], ids=["builtin", "library"])
 @pytest.mark.parametrize("name", odd_servers.PROXIES)
 def test_25_a_proxy_with_goaway_or_few_streams_passes_the_largest_payload(processes, address, language, name, library):
     # grpcio does not tell the limit of streams, so below 100 its calls would wait behind the polls.

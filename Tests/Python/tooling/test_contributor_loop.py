@@ -85,6 +85,14 @@ def test_make_quick_needs_no_swift_package(tmp_path, module):
     assert json.loads(done.stdout)["dependencies"] == []
 
 
+@pytest.mark.parametrize("variants, expected", [("", {"cached"}), ("all", {"cached", "uncached"})])
+def test_further_variants_run_only_on_request(variants, expected):
+    done = run(
+        "env", f"RAFTORAL_VARIANTS={variants}", "PYTEST_ADDOPTS=", sys.executable, "-m", "pytest", "-q", "--collect-only",
+        "Tests/Python/functions/test_lease_cases.py")
+    assert set(re.findall(r"\b(?:un)?cached\b", done.stdout)) == expected, done.stdout + done.stderr
+
+
 def test_another_process_does_not_get_a_port_that_was_given_out():
     port = free_port()
     asks = f"import sys; sys.path = {sys.path!r}; from support import nodes; print(nodes._reserve({port}))"

@@ -5,6 +5,8 @@
 #
 # Tests with real clocks run in the foreground, one part after the other. Parts that only compute run in the background with
 # a low priority, so they take the processor time that the others leave.
+#
+# RAFTORAL_VARIANTS=all adds further seeds and variants, as `make release-check` does.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
@@ -38,7 +40,15 @@ packages() {
         scripts/venv.sh >/dev/null && scripts/testing/promtool.sh >/dev/null
 }
 
-check() { packages && nice -n 19 make check; }
+# Otherwise each process of pytest, and each worker that a test starts, compiles the same modules again. The tests report mistakes.
+bytecode() {
+    nice -n 19 .venv/bin/python -m compileall -qq -x '/test_[^/]*$' Tests/Python SDKs/Python/raftoral
+    nice -n 19 env -u PYTHONDONTWRITEBYTECODE .venv/bin/python -m pytest Tests/Python --collect-only >/dev/null
+    return 0
+}
+
+prepare() { packages && { ! wanted python || bytecode; }; }
+check() { prepare && nice -n 19 make check; }
 
 build() { RAFTORAL_OPTIMIZE=1 scripts/swift-build.sh --build-tests "${swift_options[@]}" -j "$cores"; }
 
@@ -66,13 +76,15 @@ python_tests() {
     local python
     python=$(scripts/venv.sh) || return 1
     RAFTORAL="$bin/raftoral" "$python" -m pytest Tests/Python -q --durations 10 \
-        -n "${TEST_JOBS:-$((cores + 1))}" --dist loadfile --no-loadscope-reorder --max-worker-restart 0 |
+        -n "${TEST_JOBS:-$((2 * cores + 1))}" --dist loadfile --no-loadscope-reorder --max-worker-restart 0 |
         tee "$part_logs/python.log"
 }
 
 # The seeds are printed; `make simulate COUNT=1000` is the hunt.
 simulator() {
-    LD_PRELOAD=$allocator nice -n 19 "$bin/raftoral-sim" --seed "${SIMULATOR_SEED:-$(seed_of_sources)}" --count "${SIMULATOR_SEEDS:-36}"
+    local count=12
+    [ "${RAFTORAL_VARIANTS:-}" != all ] || count=36
+    LD_PRELOAD=$allocator nice -n 19 "$bin/raftoral-sim" --seed "${SIMULATOR_SEED:-$(seed_of_sources)}" --count "${SIMULATOR_SEEDS:-$count}"
 }
 
 stop_after_failure() {
@@ -84,7 +96,7 @@ stop_after_failure() {
 # In the background sudo could not ask for a password.
 [ "$(id -u)" = 0 ] || packages || exit
 # The build leaves a core idle while it waits for one large module.
-preparation=packages
+preparation=prepare
 ! wanted check || preparation=check
 start_part $preparation $preparation
 ! wanted 'xctest|conformance|python|simulator' || part build build
@@ -100,7 +112,10 @@ stop_after_failure
 echo
 ! wanted xctest || awk '$1 == "Executed" { last[FILENAME] = $2 } END { for (file in last) sum += last[file]; print "XCTest: " sum " tests in both parts" }' \
     "$part_logs"/xctest{,-virtual}.log
-echo "skipped: the adapters' own tests (Tests/Adapters), which need Swift packages: make release-check PARTS=adapters runs them"
+if [ "${RAFTORAL_VARIANTS:-}" != all ]; then
+    echo "skipped: further seeds and variants: make release-check PARTS=variants runs them"
+    echo "skipped: the adapters' own tests (Tests/Adapters), which need Swift packages: make release-check PARTS=adapters runs them"
+fi
 scripts/testing/reference-data.sh || (($? == 1)) || failed=1
 table
 # The runners' own lists of failures are far above by now.

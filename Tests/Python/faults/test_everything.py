@@ -142,6 +142,7 @@ async def supervise(cluster):
 
 
 @pytest.mark.skipif(not SECONDS, reason="RAFTORAL_EVERYTHING_SECONDS is not set: make stress NAME=everything")
+@pytest.mark.long
 def test_every_story_has_its_outcome_and_the_replicas_agree(processes):
     print("seed", SEED)
     cluster = (ClusterWithStandbys if PROMOTES else ClusterWithSplits if SPLITS else Cluster)(processes, random.Random(SEED))

@@ -11,6 +11,7 @@ import threading
 import time
 
 import grpc
+import pytest
 import raftoral_pb2 as pb
 
 from support.nodes import PATIENCE, wait_for
@@ -142,6 +143,7 @@ def data_dir(processes, node):
     return pathlib.Path(processes.directory) / "raftoral-data" / f"127.0.0.1-{node.port}"
 
 
+@pytest.mark.long
 def test_membership_churn(processes, capsys):
     choice = random.Random(SEED)
     churn = Churn(processes, choice)

@@ -11,6 +11,7 @@ TUTORIALS = REPOSITORY / "docs/tutorials"
 
 
 @pytest.mark.parametrize("name", sorted({page.stem for page in TUTORIALS.glob("*.md")} - {"other-languages"}))
+@pytest.mark.long
 def test_a_python_tutorial_needs_no_other_client_than_raftoral(processes, name):
     if name == "agent" and not os.environ.get("RAFTORAL_LONG_TUTORIALS"):
         pytest.skip("it moves 60 MB: run make release-check PARTS=tutorials")

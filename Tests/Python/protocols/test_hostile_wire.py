@@ -426,6 +426,7 @@ STAGES = {
 
 
 @pytest.mark.parametrize("stage", STAGES)
+@pytest.mark.long
 def test_slow_loris(impatient, stage):
     """Two thousand callers who stop in the middle, and send a byte now and then: all are cut."""
     # On a fast machine the bytes make a wrong frame before the time is up, and nghttp2 takes each byte after an unfinished

@@ -27,14 +27,15 @@ def many_descriptors(wanted):
 
 def wait_for(what, condition, within=PATIENCE):
     """What `condition` gives once it gives something true."""
-    deadline = time.monotonic() + within
+    began = time.monotonic()
     while True:
         result = condition()
         if result:
             return result
-        if time.monotonic() > deadline:
+        if (waited := time.monotonic() - began) > within:
             raise AssertionError(f"not within {within} s: {what}")
-        time.sleep(0.02)
+        # A long wait asks less often: most conditions make calls, or start a program.
+        time.sleep(min(max(0.02, waited / 25), 0.1))
 
 
 # Byte N of this file is locked by the process that has given out port N, until that process ends.

@@ -4,6 +4,8 @@ import os
 import subprocess
 import sys
 
+import pytest
+
 from sharding.groups import entry_node
 from support.nodes import PATIENCE
 from support.reference_data import reference_folder
@@ -37,6 +39,7 @@ asyncio.run(features.main(sys.argv[2], sys.argv[3:]))
 """
 
 
+@pytest.mark.long
 def test_features(processes):
     program = reference_folder("temporal") / "features.py"
     node = entry_node(processes, "--allow-url", "http://127.0.0.1:*", "--min-retention", "1s")

@@ -5,6 +5,8 @@ import os
 import subprocess
 import sys
 
+import pytest
+
 from sharding.groups import entry_node
 from support.reference_data import reference_folder
 
@@ -12,6 +14,7 @@ from support.reference_data import reference_folder
 DIFFERENT = {"connection"}
 
 
+@pytest.mark.long
 def test_scenarios(processes):
     folder = reference_folder("temporal")
     node = entry_node(processes)

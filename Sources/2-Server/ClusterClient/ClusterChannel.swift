@@ -21,6 +21,9 @@ public enum CallKind: Sendable {
 ///
 /// Confined to its loop.
 public final class ClusterChannel {
+    /// The time for a leader that another node has named to answer for the first time. Then writes go through that node.
+    private static let leaderProbeMillisecondsMax: UInt64 = 500
+
     public let peers: [HostPort]
     private let environment: Environment
     private let limits: Limits
@@ -148,6 +151,7 @@ public final class ClusterChannel {
         guard let peer = set.next(prefersLeader: call.kind == .write, tried: call.tried, now: now) else {
             return pause(call)
         }
+        if !call.hasProbed, set.isUnprovenLeader(peer, tried: call.tried) { return probe(peer, for: call, at: now) }
         call.tried.insert(peer)
         call.sent = call.send(peer, timeout(of: call, now)) { [weak self] failure, conclude in
             guard !call.isEnded else { return }
@@ -171,6 +175,24 @@ public final class ClusterChannel {
             status.message += " (an interrupted attempt of this same call may have caused that)"
             call.end(status)
         }
+    }
+
+    /// The leader's address may lead nowhere from this machine, or have a slow DNS lookup. The call must not spend its time on that.
+    private func probe(_ leader: HostPort, for call: PendingCall, at began: Nanoseconds) {
+        call.hasProbed = true
+        let timeout = min(.milliseconds(Self.leaderProbeMillisecondsMax), ((call.deadline ?? .max) - began) / 2 + 1)
+        let answered = { [weak self] (result: Result<DiscoveryResponse, GRPCStatus>) in
+            guard let self else { return call.giveUp() }
+            let now = environment.clock.now
+            switch result {
+            case .success(let answer): set.answered(leader, as: answer.nodeID, after: now - began, leader: nil)
+            case .failure: set.failed(leader, now: now)
+            }
+            attempt(call)
+        }
+        client(leader).call(
+            RaftServicePath.discover, DiscoveryRequest(), DiscoveryResponse.self, timeout: timeout, completion: answered
+        )
     }
 
     /// A peer that says nothing must not use up the whole time of a call that another could answer.
@@ -325,6 +347,7 @@ private final class PendingCall {
     var tried: Set<HostPort> = []
     var pauseCount: UInt64 = 0
     var mayHaveActed = false
+    var hasProbed = false
     var lastFailure: GRPCStatus?
     /// Sends it to a peer; tells how the attempt ended, and how the whole call ends if that is the end.
     var send: (HostPort, Nanoseconds?, @escaping (AttemptFailure?, _ conclude: () -> Void) -> Void) -> ClientCall? = {

@@ -108,5 +108,11 @@ struct PeerSet {
         return candidates.randomElement(using: &random)?.address
     }
 
+    /// The leader has never answered, unlike another peer that is not in `tried`.
+    func isUnprovenLeader(_ address: HostPort, tried: Set<HostPort>) -> Bool {
+        address == leader && peers.contains { $0.address == address && $0.latency == nil }
+            && peers.contains { $0.latency != nil && !tried.contains($0.address) }
+    }
+
     private func index(of address: HostPort) -> Int? { peers.firstIndex { $0.address == address } }
 }

@@ -46,8 +46,8 @@ def test_a_slow_name_server_only_delays(processes, tmp_path_factory):
         own = ("--advertise-address", f"node{port}.invalid:{port}", "--data-dir", folder)
         return processes.node(*own, *flags, port=port, prefix=names.prefix)
 
-    def run(*words):
-        command = [*names.prefix, processes.program, *words, "--address", peer]
+    def run(*words, at=None):
+        command = [*names.prefix, processes.program, *words, "--address", at or peer]
         return subprocess.run(command, check=False, capture_output=True, text=True, timeout=PATIENCE)
 
     first = start("first", free_port(), "--bootstrap").wait_until_running()
@@ -70,6 +70,7 @@ def test_a_slow_name_server_only_delays(processes, tmp_path_factory):
     assert run("variable", "get", "color", "--timeout", "2m").stdout == "red\n"
     for node in (second, new):
         node.wait_until_running()
-        wait_for("it writes", lambda node=node: processes.run("variable", "put", "color", "green", "-a", node.address)[0] == 0)
+        # The command has no time to look up the name of the leader.
+        wait_for("it writes", lambda node=node: run("variable", "put", "color", "green", "--timeout", "5s", at=node.address).returncode == 0)
         assert "a DNS lookup was slow" in node.err.text
     assert copy.wait() == 1 and "Press Ctrl+C" not in copy.out.text, copy.out.text

@@ -139,4 +139,4 @@ def test_a_mounted_folder_must_belong_to_the_uid_that_the_node_names(project):
     assert "uid 5001" in shell(f"mkdir folder; ! podman run --rm {node} 2>&1")
     name = shell(f"install -d -o 5001 -m 700 folder; podman run --detach {node}")
     until_success(f"podman exec {name} raftoral variable put color green")
-    shell(f"podman stop {name}; test -f folder/raftoral-data/identity")
+    shell(f"podman stop {name}; test -f folder/raftoral-data/*/identity")

@@ -37,14 +37,14 @@ class Kubelet:
         with open(f"/run/netns/{self.machines.prefix}hub") as namespace:
             assert ctypes.CDLL(None).setns(namespace.fileno(), 0) == 0
 
-    def request(self, address, path, *, method="GET", tls=None, host=None, timeout=PATIENCE, **options):
+    def request(self, address, path, *, tls=None, host=None, timeout=PATIENCE, **options):
         """The status and the text of an answer, asked from the namespace of the bridge."""
         connection = http.client.HTTPConnection(host or address[0], address[1])
         try:
             connection.sock = self._hub.submit(socket.create_connection, address, timeout).result()
             if tls:
                 connection.sock = tls.wrap_socket(connection.sock, server_hostname=connection.host)
-            connection.request(method, path, **options)
+            connection.request("GET", path, **options)
             answer = connection.getresponse()
             return answer.status, answer.read().decode()
         except (OSError, http.client.HTTPException) as error:

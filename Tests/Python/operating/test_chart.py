@@ -159,6 +159,16 @@ def test_the_probes_end_only_a_frozen_node(release):
     assert release.settle() == ids and first.kill_count == 1
 
 
+def test_pods_find_each_other_at_each_others_former_addresses(release):
+    release.set()
+    release.start(2, 0, 1)
+    ids, before = release.settle(), [release[ordinal].address for ordinal in range(3)]
+    release.delete(0, 1, 2)
+    release.kubelet.free.rotate(3)
+    release.start(1, 2, 0)
+    assert [release[ordinal].address for ordinal in (1, 2, 0)] == before and release.settle() == ids
+
+
 def test_the_job_reaches_nodes_that_require_client_certificates(release):
     release.secure()
     release.set(tls=release.values["tls"] | {"clientAuth": "required"})

@@ -22,7 +22,8 @@ def test_the_shortest_compose_file_keeps_its_data_in_the_volume_of_the_image(pro
     volume = tmp_path / stage["VOLUME"].lstrip("/")
     volume.mkdir()
     [text] = printed("containers.md", "yaml")
-    flags = [flag.replace("0.0.0.0:5001", f"127.0.0.1:{free_port()}") for flag in yaml.safe_load(text)["services"]["raftoral-1"]["command"]]
+    command = yaml.safe_load(text)["services"]["raftoral-1"]["command"]
+    flags = [flag.replace("0.0.0.0:5001", f"127.0.0.1:{free_port()}") for flag in command]
     node = Program([program, *flags], tmp_path / stage.get("WORKDIR", "/").lstrip("/"))
     try:
         wait_for("the node runs", lambda: "Press Ctrl+C" in node.out.text or not node.is_running)

@@ -41,6 +41,13 @@ static volatile sig_atomic_t crash_number;
 
 static void give_up_report(int unused) {
     (void)unused;
+    // The process still ends by the signal of its crash, which the interrupted handler has blocked. PID 1 cannot.
+    sigset_t blocked;
+    sigemptyset(&blocked);
+    sigaddset(&blocked, crash_number);
+    signal(crash_number, SIG_DFL);
+    pthread_sigmask(SIG_UNBLOCK, &blocked, NULL);
+    raise(crash_number);
     exit_as_killed(crash_number);
 }
 

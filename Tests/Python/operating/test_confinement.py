@@ -104,6 +104,19 @@ def test_a_crash_leaves_a_line_and_a_backtrace(processes, monkeypatch, number):
     assert re.search(rf"^raftoral \S+ has crashed with {number.name}\..*\n(.*\[0x\w+\]\n){{3}}", node.err.text, re.MULTILINE), node.err.text
 
 
+def test_a_crash_ends_the_node_although_nobody_reads_its_report(processes, monkeypatch):
+    monkeypatch.setenv("SWIFT_BACKTRACE", "enable=no")
+    os.mkfifo(processes.directory / "full")
+    pipe = os.open(processes.directory / "full", os.O_RDWR | os.O_NONBLOCK)
+    try:
+        os.write(pipe, bytes(4 << 20))
+        node = processes.node("--bootstrap", "--in-memory", prefix=("prlimit", "--core=0", "sh", "-c", 'exec "$@" 2>full', "sh"))
+        node.wait_until_running().send(signal.SIGILL)
+        assert node.wait() == -signal.SIGILL
+    finally:
+        os.close(pipe)
+
+
 @needs_root
 def test_a_crash_ends_pid_1_and_recovery_names_that_process(processes, monkeypatch):
     monkeypatch.setenv("SWIFT_BACKTRACE", "enable=no")

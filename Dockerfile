@@ -16,8 +16,8 @@ RUN apt-get update -q \
 COPY --from=build /src/.build/dist/raftoral /usr/local/bin/raftoral
 USER raftoral
 VOLUME /data
-# The default data directory is relative, and belongs in the volume.
-WORKDIR /data
+# A node without --data-dir keeps its data there. A WORKDIR would change what a relative --data-dir means.
+ENV HOME=/data
 EXPOSE 5001 7233
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["raftoral"]

@@ -20,7 +20,10 @@ struct NodeOptions: ArgumentGroup {
     var clientAddress: HostPort?
 
     @Option(
-        help: "Where the node keeps its data. Default: a directory named after the address in ./raftoral-data.",
+        help: """
+            Where the node keeps its data. Default: a directory named after the address in ./raftoral-data, or in \
+            ~/raftoral-data if the working directory is / and not writable.
+            """,
         completion: .directory)
     var dataDir: String?
 
@@ -102,7 +105,18 @@ struct NodeOptions: ArgumentGroup {
     }
 
     private var dataDirectory: String {
-        dataDir ?? "raftoral-data/" + address.description.map { $0.isLetter || $0.isNumber || $0 == "." ? $0 : "-" }
+        dataDir ?? Self.defaultParent + "/"
+            + String(address.description.map { $0.isLetter || $0.isNumber || $0 == "." ? $0 : "-" })
+    }
+
+    /// Containers and services start in `/`, where their user cannot write. The image's home directory is its volume. A working
+    /// directory there would instead change what a relative `--data-dir` means.
+    private static var defaultParent: String {
+        let (name, files) = ("raftoral-data", FileManager.default)
+        guard files.currentDirectoryPath == "/", !files.fileExists(atPath: name), !files.isWritableFile(atPath: "/"),
+            let home = ProcessInfo.processInfo.environment["HOME"], home.hasPrefix("/"), home != "/"
+        else { return name }
+        return "\(home)/\(name)"
     }
 }
 

@@ -6,6 +6,7 @@ import shlex
 import shutil
 import subprocess
 
+import pytest
 import yaml
 
 from support.nodes import PATIENCE, Program, free_port, wait_for
@@ -16,18 +17,22 @@ def printed(page, language):
     return re.findall(rf"^```{language}\n(.*?)^```$", (REPOSITORY / "docs/operating" / page).read_text(), re.MULTILINE | re.DOTALL)
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="the image's user and its volume take root")
 def test_the_shortest_compose_file_keeps_its_data_in_the_volume_of_the_image(program, tmp_path):
-    """`tmp_path` stands for the root of the image."""
+    """The node runs in `/` as the image's user, and /mnt stands for the volume."""
     stage = dict(re.findall(r"^([A-Z]+) (.*)", (REPOSITORY / "Dockerfile").read_text().rpartition("\nFROM ")[2], re.MULTILINE))
-    volume = tmp_path / stage["VOLUME"].lstrip("/")
-    volume.mkdir()
+    # With a WORKDIR, a node with `--data-dir data` would no longer find its data.
+    assert stage["ENV"] == f"HOME={stage['VOLUME']}" and "WORKDIR" not in stage
+    os.chown(tmp_path, 5001, 5001)
     [text] = printed("containers.md", "yaml")
     command = yaml.safe_load(text)["services"]["raftoral-1"]["command"]
     flags = [flag.replace("0.0.0.0:5001", f"127.0.0.1:{free_port()}") for flag in command]
-    node = Program([program, *flags], tmp_path / stage.get("WORKDIR", "/").lstrip("/"))
+    # That user may not search the directories above the program.
+    script = f'exec 9<{program}; mount --bind {tmp_path} /mnt; HOME=/mnt exec setpriv --reuid 5001 /proc/self/fd/9 "$@"'
+    node = Program(["unshare", "-m", "sh", "-ec", script, "sh", *flags], "/")
     try:
         wait_for("the node runs", lambda: "Press Ctrl+C" in node.out.text or not node.is_running)
-        assert node.is_running and list(tmp_path.iterdir()) == [volume] and list(volume.rglob("identity")), node.err.text
+        assert node.is_running and list(tmp_path.glob("raftoral-data/*/identity")), node.err.text
     finally:
         node.end()
 

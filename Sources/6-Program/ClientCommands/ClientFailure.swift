@@ -40,8 +40,7 @@ package struct ClientFailure: Error {
     }
 
     init(lines: [String], _ exit: ClientExit = .failed) {
-        // A line may be the text of another failure, with its hints.
-        text = lines.map { ClientFailure($0).text.escapingControls(keeping: ["\n"]) }.joined(separator: "\n")
+        text = lines.map { $0.escapingControls() }.joined(separator: "\n")
         self.exit = exit
     }
 

@@ -118,6 +118,9 @@ extension ClusterCommands {
             return comparison
         }
 
+        /// The reason why a member is missing is the text of another failure, whose hints have lines of their own.
+        private static func lines(of text: String) -> [String] { text.split(separator: "\n").map(String.init) }
+
         private func checksums(_ id: UInt64, of member: Member, _ client: ClusterClient)
             async throws(ClientFailure) -> GetChecksumsResponse
         {
@@ -158,9 +161,9 @@ extension ClusterCommands {
             if found.differenceCount > 0 {
                 let verdict = "the replicas differ in \(found.differenceCount) of their runs and tables"
                 let advice = "  • Make a backup from each side, then replace the nodes of the minority."
-                throw ClientFailure(lines: [verdict, advice] + missing)
+                throw ClientFailure(lines: [verdict, advice] + missing.flatMap(Self.lines))
             }
-            guard missing.isEmpty else { throw ClientFailure(lines: missing, .unavailable) }
+            guard missing.isEmpty else { throw ClientFailure(lines: missing.flatMap(Self.lines), .unavailable) }
         }
     }
 }

@@ -53,7 +53,13 @@ final class NameResolutionTests: LoopTestCase {
         loop.onSlowLookup { host, _ in reported.append(host) }
         var outcome: Result<any Connection, NetworkError>?
         loop.network.connect(to: name, timeout: .milliseconds(NameCache.quickLookupMillisecondsMax)) { outcome = $0 }
-        wait("the lookup is slow") { loop.network.lookupNote(for: [name]).contains("DNS lookup of localhost is slow") }
+        // Nothing else wakes the loop while the lookup becomes slow.
+        for _ in 0..<300 where loop.network.lookupNote(for: [name]).isEmpty {
+            var hasPaused = false
+            _ = loop.clock.schedule(after: .milliseconds(100)) { hasPaused = true }
+            wait("a pause") { hasPaused }
+        }
+        XCTAssertTrue(loop.network.lookupNote(for: [name]).contains("DNS lookup of localhost is slow"))
         XCTAssertTrue(outcome == nil)
         gate.open()
         wait("the outcome") { outcome != nil }

@@ -134,7 +134,7 @@ def test_data_directory_of_another_cluster(processes):
     assert ours.wait() == 0
     theirs = processes.node("--bootstrap").wait_until_running()
     error = fails(processes, "-a", ours.address, "-p", theirs.address, "--data-dir", "ours")
-    assert error.startswith("✗ The data directory ours belongs to another cluster: ") and error.count("\n  • ") == 2
+    assert error.startswith("✗ The data directory ours belongs to another cluster: ") and error.count("\n  • ") == 4
 
 
 def test_bad_flags(processes):

@@ -186,10 +186,6 @@ extension ScheduleProgress {
 
     /// Applies the overlap policy. An action that is about to start counts as running.
     mutating func admit(_ action: BufferedAction, capacity: Int) {
-        let isStarting = order?.action.map { $0.overlap != .allowAll } ?? false
-        let aheadCount =
-            (running != nil || isStarting ? 1 : 0)
-            + buffer.count { $0.overlap != .allowAll && (!isHeld($0) || isHeld(action)) }
         switch action.overlap {
         // It leaves with the next entry.
         case .allowAll where !action.isManual: return buffer.append(action)
@@ -201,6 +197,11 @@ extension ScheduleProgress {
             // The run may have continued as new since, which forgets a request to cancel.
             running?.isCancelRequested = false
         default:
+            // Only here: with `allowAll`, one entry may admit 100,000 overdue actions.
+            let isStarting = order?.action.map { $0.overlap != .allowAll } ?? false
+            let aheadCount =
+                (running != nil || isStarting ? 1 : 0)
+                + buffer.count { $0.overlap != .allowAll && (!isHeld($0) || isHeld(action)) }
             if aheadCount > (action.overlap == .bufferOne ? 1 : 0) {
                 skippedCount += 1
                 return

@@ -177,7 +177,7 @@ final class BackupTests: XCTestCase {
         var operation = 0
         var isComplete = false
         while !isComplete {
-            operation += 3
+            operation += Variants.areAll ? 3 : 9
             let disk = FaultDisk(seed: UInt64(operation))
             disk.setContents("/backup.sqlite", file)
             disk.inject(.from(disk.operationCount + operation))

@@ -65,7 +65,7 @@ final class FormerSnapshotTests: XCTestCase {
         let former = try makeDisk(variables)
         var (operation, isComplete) = (0, false)
         while !isComplete, operation < 2_000 {
-            operation += 1
+            operation += Variants.areAll ? 1 : 3
             let disk = former.copy()
             disk.inject(.from(disk.operationCount + operation))
             let machine = TestMachine(disk: disk)

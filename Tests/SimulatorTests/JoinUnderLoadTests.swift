@@ -35,7 +35,7 @@ final class JoinUnderLoadTests: XCTestCase {
         var isOver = false
         var count = 0
         /// Between one write and the next.
-        var pause: Nanoseconds = 0
+        var pause = Nanoseconds.milliseconds(4)
         /// Proposed after every fifth write, once the node has made an image.
         var command: ExecutionCommand?
     }
@@ -71,7 +71,6 @@ final class JoinUnderLoadTests: XCTestCase {
     private func voterCount() -> Int { first.node?.observedGroups.map(\.configuration.voters.count).min() ?? 0 }
 
     func test_itBecomesAVoterHoweverLongTheCopyTakes() throws {
-        load.pause = .milliseconds(4)
         first.limits.node.caughtUpEntryCount = 20
         try begin()
         let node = try XCTUnwrap(first.node)
@@ -100,7 +99,6 @@ final class JoinUnderLoadTests: XCTestCase {
         let signal = Temporal.SignalWorkflowExecutionRequest(
             workflowExecution: .init(workflowID: "nobody"), signalName: "large", input: input)
         load.command = .signal(.init(request: signal))
-        load.pause = .milliseconds(4)
         try begin()
         let node = try XCTUnwrap(first.node)
         first.pass { voterCount() == 2 }
@@ -126,6 +124,7 @@ final class JoinUnderLoadTests: XCTestCase {
     }
 
     func test_anotherImageBringsItOnWhenSegmentsCannotBeRead() throws {
+        if Variants.areAll { load.pause = 0 }
         first.limits.node.caughtUpEntryCount = 20
         try begin()
         let node = try XCTUnwrap(first.node)
@@ -143,6 +142,7 @@ final class JoinUnderLoadTests: XCTestCase {
     /// Without room for what it would have to keep, the leader can bring nobody on who is this far behind. As a voter it would
     /// hold up every write.
     func test_itStaysALearnerAsLongAsTheLogDoesNotReachBackToIt() throws {
+        if Variants.areAll { load.pause = 0 }
         first.limits.log.retainedByteCountMax = 0
         try begin()
         let group = try XCTUnwrap(first.node?.cluster.groups[.firstWorkflows])

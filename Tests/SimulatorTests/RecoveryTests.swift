@@ -130,8 +130,9 @@ final class RecoveryTests: XCTestCase {
         var (oldCount, newCount, operation) = (0, 0, 0)
         var isComplete = false
         while !isComplete {
-            operation += 1
-            for losesPower in [true, false] {
+            // Only the last operations leave the new cluster.
+            operation += Variants.areAll || newCount > 0 ? 1 : 3
+            for losesPower in Variants.areAll || newCount > 0 ? [true, false] : [operation % 2 == 0] {
                 let disk = survivor.copy()
                 disk.inject(.from(disk.operationCount + operation))
                 let machine = TestMachine(disk: disk)

@@ -120,7 +120,8 @@ final class SimulationTests: XCTestCase {
         var replaced = 0
         var repaired = 0
         // Which byte a seed hits changes with the layout of the files, so further seeds follow until each outcome was seen.
-        for seed in UInt64(1)...40 where seed <= 8 || replaced == 0 || repaired == 0 {
+        for seed in UInt64(1)...40
+        where seed <= (Variants.areAll ? 8 : 1) || flipped < 8 || replaced == 0 || repaired == 0 {
             let outcome = run(seed) { $0.weights = [.flipByte: 2, .kill: 1, .powerLoss: 1] }
             XCTAssertNil(outcome.violation, "seed \(seed)")
             flipped += outcome.statistics.flippedBytes

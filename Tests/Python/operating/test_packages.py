@@ -108,7 +108,7 @@ asyncio.run(main())
     assert f"found {python.parent}/raftoral 0\n" in printed
 
 
-@pytest.mark.parametrize("source", ["*.whl", "sdk/*.whl", "git"])
+@pytest.mark.parametrize("source", ["*.whl", "sdk/*.whl", pytest.param("git", marks=pytest.mark.variant)])
 def test_an_installed_sdk_runs_the_example_and_has_the_fixture(packages, processes, tmp_path, source):
     """Its dependencies, and `temporalio`, are those of the tests."""
     wanted = f"git+file://{REPOSITORY}#subdirectory=SDKs/Python" if source == "git" else next(packages.glob(source))

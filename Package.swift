@@ -255,8 +255,10 @@ if Context.environment["RAFTORAL_OPTIMIZE"] != nil {
     // The simulator spends most of its time in these. The others are optimized for size, which compiles faster.
     let fastest = ["Base", "Raft", "Storage", "Transport", "Protobuf"].map(targetName)
     // The tests spend little time in these, which compile in a third of the time without optimization.
-    let unoptimized = ["OperatorMessages", "ClientCommands", "Transfer", "Arguments", "ClusterClient", "Web", "Audit"]
-        .map(targetName)
+    let unoptimized = [
+        "OperatorMessages", "ClientCommands", "Transfer", "Arguments", "ClusterClient", "Web", "Audit", "Features",
+        "Auditor", "Archive", "ObjectStores", "Access",
+    ].map(targetName)
     for target in package.targets {
         let isLibrary = target.type == .regular && target.path?.hasPrefix("Sources/") == true
         let optimization = fastest.contains(target.name) ? "-O" : "-Osize"

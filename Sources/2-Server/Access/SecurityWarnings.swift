@@ -3,7 +3,7 @@ import RaftoralBase
 // A node starts with these settings, but they are rarely meant.
 extension SecurityFiles {
     package func warning(aboutServing address: HostPort) -> String? {
-        guard !Self.isLoopback(address), tlsCertificate == nil else { return nil }
+        guard !address.isLoopback, tlsCertificate == nil else { return nil }
         let what = access == nil && !jwt.isEnabled ? "read and change everything" : "read what is said, tokens included"
         return "no TLS: whoever reaches this address or its network can \(what); see --tls-cert"
     }
@@ -15,7 +15,7 @@ extension SecurityFiles {
             texts.append("no --oidc-audience: the node also accepts JWTs of its keys that are meant for other services")
         }
         let urls = issuers.filter(\.callsProvider).compactMap { try? OutsideURL($0.issuer ?? "") }
-        if urls.contains(where: { !$0.usesTLS && !Self.isLoopback($0.address) }) {
+        if urls.contains(where: { !$0.usesTLS && !$0.address.isLoopback }) {
             texts.append("--oidc-issuer has no TLS: whoever can change its answers can forge any token; use https")
         }
         if clusterToken == nil, peerCertificate == nil {
@@ -23,8 +23,8 @@ extension SecurityFiles {
         }
         return texts
     }
+}
 
-    private static func isLoopback(_ address: HostPort) -> Bool {
-        address.host == "localhost" || address.host == "::1" || address.host.hasPrefix("127.")
-    }
+extension HostPort {
+    package var isLoopback: Bool { host == "localhost" || host == "::1" || host.hasPrefix("127.") }
 }

@@ -219,9 +219,10 @@ public final class Cluster {
     private func registerServices() {
         let budget = SnapshotBudget(
             byteCountMax: UInt64(node.limits.node.snapshotPartByteCount), snapshotCountMax: UInt64(groups.count))
+        let bootstrapGuard = BootstrapGuard(node: node, membership: peers.membership)
         RaftService(
             node: node, admission: admission, mailbox: mailbox,
-            bootstrapGuard: BootstrapGuard(node: node, membership: peers.membership), snapshotBudget: budget,
+            bootstrapGuard: bootstrapGuard, snapshotBudget: budget,
             propose: onCommand
         )
         .register(on: router)
@@ -231,7 +232,7 @@ public final class Cluster {
         operators.register(on: router)
         listing.register(on: router)
         GroupChanges(cluster: operators).register(on: router)
-        router.serve(MeetService(cluster: operators, readiness: readiness).meet)
+        router.serve(MeetService(cluster: operators, readiness: readiness, bootstrapGuard: bootstrapGuard).meet)
         backups.register(on: router)
         fenceKeeper.register(on: router)
         ImageDemands(localGroup, archiveSource).register(on: router)

@@ -172,4 +172,8 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     package static let listsNoContacts = NodeInjectedBugs(rawValue: 1 << 82)
     /// A starting node shakes hands only at the addresses that its directory has.
     package static let shakesHandsAtOldAddresses = NodeInjectedBugs(rawValue: 1 << 83)
+    /// A restart forgets which entries of `--peers` have led to members.
+    package static let forgetsMetPeers = NodeInjectedBugs(rawValue: 1 << 84)
+    /// A node without the membership does not say where its callers are.
+    package static let listsOnlyKnownMembers = NodeInjectedBugs(rawValue: 1 << 85)
 }

@@ -32,6 +32,8 @@ public struct NodeConfiguration: Sendable {
     public var group: GroupID?
     /// Called on the loop before an empty node agrees to found a cluster. A text says why it must wait.
     package var obstacleToFounding: (@Sendable () async -> String?)?
+    /// False where no other cluster can exist, as in most simulations.
+    package var listensBeforeBootstrap = true
     /// The nodes to ask when joining.
     public var peers: [HostPort]
     /// A directory of this node alone.

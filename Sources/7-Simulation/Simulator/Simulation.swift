@@ -402,7 +402,7 @@ final class Simulation {
             address: member.address, dataDirectory: SimulatedMember.dataDirectory, bootstrap: isFirst,
             peers: isFirst ? [] : others.map(\.address), discoveryTimeoutSeconds: 10, hostName: member.host,
             limits: limits(of: member.slot))
-        configuration.repairsFromPeers = isRepairing
+        (configuration.repairsFromPeers, configuration.listensBeforeBootstrap) = (isRepairing, false)
         moves.configure(&configuration, of: member)
         if member.joinedGroup == .spare {
             configuration.isSpare = true

@@ -2128,6 +2128,96 @@ void   raftoral__meet_request__free_unpacked
   assert(message->base.descriptor == &raftoral__meet_request__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__member_claim__init
+                     (Raftoral__MemberClaim         *message)
+{
+  static const Raftoral__MemberClaim init_value = RAFTORAL__MEMBER_CLAIM__INIT;
+  *message = init_value;
+}
+size_t raftoral__member_claim__get_packed_size
+                     (const Raftoral__MemberClaim *message)
+{
+  assert(message->base.descriptor == &raftoral__member_claim__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__member_claim__pack
+                     (const Raftoral__MemberClaim *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__member_claim__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__member_claim__pack_to_buffer
+                     (const Raftoral__MemberClaim *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__member_claim__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__MemberClaim *
+       raftoral__member_claim__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__MemberClaim *)
+     protobuf_c_message_unpack (&raftoral__member_claim__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__member_claim__free_unpacked
+                     (Raftoral__MemberClaim *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__member_claim__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__met_peer__init
+                     (Raftoral__MetPeer         *message)
+{
+  static const Raftoral__MetPeer init_value = RAFTORAL__MET_PEER__INIT;
+  *message = init_value;
+}
+size_t raftoral__met_peer__get_packed_size
+                     (const Raftoral__MetPeer *message)
+{
+  assert(message->base.descriptor == &raftoral__met_peer__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__met_peer__pack
+                     (const Raftoral__MetPeer *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__met_peer__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__met_peer__pack_to_buffer
+                     (const Raftoral__MetPeer *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__met_peer__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__MetPeer *
+       raftoral__met_peer__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__MetPeer *)
+     protobuf_c_message_unpack (&raftoral__met_peer__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__met_peer__free_unpacked
+                     (Raftoral__MetPeer *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__met_peer__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__founder__init
                      (Raftoral__Founder         *message)
 {
@@ -10275,7 +10365,7 @@ const ProtobufCMessageDescriptor raftoral__command_origin__descriptor =
   (ProtobufCMessageInit) raftoral__command_origin__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__meet_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__meet_request__field_descriptors[4] =
 {
   {
     "cluster_id",
@@ -10313,8 +10403,21 @@ static const ProtobufCFieldDescriptor raftoral__meet_request__field_descriptors[
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "claim",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MeetRequest, claim),
+    &raftoral__member_claim__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__meet_request__field_indices_by_name[] = {
+  3,   /* field[3] = claim */
   0,   /* field[0] = cluster_id */
   2,   /* field[2] = group_ids */
   1,   /* field[1] = node_id */
@@ -10322,7 +10425,7 @@ static const unsigned raftoral__meet_request__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__meet_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__meet_request__descriptor =
 {
@@ -10332,11 +10435,126 @@ const ProtobufCMessageDescriptor raftoral__meet_request__descriptor =
   "Raftoral__MeetRequest",
   "raftoral",
   sizeof(Raftoral__MeetRequest),
-  3,
+  4,
   raftoral__meet_request__field_descriptors,
   raftoral__meet_request__field_indices_by_name,
   1,  raftoral__meet_request__number_ranges,
   (ProtobufCMessageInit) raftoral__meet_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__member_claim__field_descriptors[2] =
+{
+  {
+    "peer",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MemberClaim, peer),
+    &raftoral__met_peer__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "caller_address",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MemberClaim, caller_address),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__member_claim__field_indices_by_name[] = {
+  1,   /* field[1] = caller_address */
+  0,   /* field[0] = peer */
+};
+static const ProtobufCIntRange raftoral__member_claim__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__member_claim__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.MemberClaim",
+  "MemberClaim",
+  "Raftoral__MemberClaim",
+  "raftoral",
+  sizeof(Raftoral__MemberClaim),
+  2,
+  raftoral__member_claim__field_descriptors,
+  raftoral__member_claim__field_indices_by_name,
+  1,  raftoral__member_claim__number_ranges,
+  (ProtobufCMessageInit) raftoral__member_claim__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__met_peer__field_descriptors[3] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MetPeer, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cluster_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MetPeer, cluster_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "node_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MetPeer, node_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__met_peer__field_indices_by_name[] = {
+  1,   /* field[1] = cluster_id */
+  0,   /* field[0] = name */
+  2,   /* field[2] = node_id */
+};
+static const ProtobufCIntRange raftoral__met_peer__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__met_peer__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.MetPeer",
+  "MetPeer",
+  "Raftoral__MetPeer",
+  "raftoral",
+  sizeof(Raftoral__MetPeer),
+  3,
+  raftoral__met_peer__field_descriptors,
+  raftoral__met_peer__field_indices_by_name,
+  1,  raftoral__met_peer__number_ranges,
+  (ProtobufCMessageInit) raftoral__met_peer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__founder__field_descriptors[4] =
@@ -10454,7 +10672,7 @@ const ProtobufCMessageDescriptor raftoral__roster__descriptor =
   (ProtobufCMessageInit) raftoral__roster__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__meet_response__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__meet_response__field_descriptors[8] =
 {
   {
     "node",
@@ -10540,6 +10758,18 @@ static const ProtobufCFieldDescriptor raftoral__meet_response__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "yields",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MeetResponse, yields),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__meet_response__field_indices_by_name[] = {
   3,   /* field[3] = founder_count */
@@ -10549,11 +10779,12 @@ static const unsigned raftoral__meet_response__field_indices_by_name[] = {
   2,   /* field[2] = member */
   0,   /* field[0] = node */
   1,   /* field[1] = roster */
+  7,   /* field[7] = yields */
 };
 static const ProtobufCIntRange raftoral__meet_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__meet_response__descriptor =
 {
@@ -10563,14 +10794,14 @@ const ProtobufCMessageDescriptor raftoral__meet_response__descriptor =
   "Raftoral__MeetResponse",
   "raftoral",
   sizeof(Raftoral__MeetResponse),
-  7,
+  8,
   raftoral__meet_response__field_descriptors,
   raftoral__meet_response__field_indices_by_name,
   1,  raftoral__meet_response__number_ranges,
   (ProtobufCMessageInit) raftoral__meet_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__founding_record__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__founding_record__field_descriptors[7] =
 {
   {
     "roster",
@@ -10632,18 +10863,44 @@ static const ProtobufCFieldDescriptor raftoral__founding_record__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "met_peers",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__FoundingRecord, n_met_peers),
+    offsetof(Raftoral__FoundingRecord, met_peers),
+    &raftoral__met_peer__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "early_claim",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FoundingRecord, early_claim),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__founding_record__field_indices_by_name[] = {
   3,   /* field[3] = claim */
   1,   /* field[1] = common_tokens */
+  6,   /* field[6] = early_claim */
   2,   /* field[2] = founder_count_max */
+  5,   /* field[5] = met_peers */
   4,   /* field[4] = rival */
   0,   /* field[0] = roster */
 };
 static const ProtobufCIntRange raftoral__founding_record__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__founding_record__descriptor =
 {
@@ -10653,7 +10910,7 @@ const ProtobufCMessageDescriptor raftoral__founding_record__descriptor =
   "Raftoral__FoundingRecord",
   "raftoral",
   sizeof(Raftoral__FoundingRecord),
-  5,
+  7,
   raftoral__founding_record__field_descriptors,
   raftoral__founding_record__field_indices_by_name,
   1,  raftoral__founding_record__number_ranges,

@@ -150,6 +150,8 @@ package enum AllMessages {
         ArchiveProgress.self,
         MessageResponse.self,
         MeetRequest.self,
+        MemberClaim.self,
+        MetPeer.self,
         Founder.self,
         Roster.self,
         MeetResponse.self,

@@ -2206,11 +2206,14 @@ public struct MeetRequest: WireMessage {
     public var nodeID: NodeID
     /// Of the directory; none: 0 and 1.
     public var groupIDs: [GroupID]
+    /// Comes without the other fields.
+    public var claim: Optional<MemberClaim>
 
-    public init(clusterID: String = "", nodeID: NodeID = 0, groupIDs: [GroupID] = []) {
+    public init(clusterID: String = "", nodeID: NodeID = 0, groupIDs: [GroupID] = [], claim: MemberClaim? = nil) {
         self.clusterID = clusterID
         self.nodeID = nodeID
         self.groupIDs = groupIDs
+        self.claim = claim
     }
 }
 
@@ -2231,14 +2234,94 @@ extension MeetRequest: ProtobufMessage {
         self.init(
             clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.MeetRequest.cluster_id"),
             nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.MeetRequest.node_id"),
-            groupIDs: try FieldReader.list(raw.pointee.n_group_ids, raw.pointee.group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.MeetRequest.group_ids") })
+            groupIDs: try FieldReader.list(raw.pointee.n_group_ids, raw.pointee.group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.MeetRequest.group_ids") },
+            claim: try FieldReader.message(raw.pointee.claim))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.claim { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
         if !self.groupIDs.isEmpty { let mark = writer.count; for element in self.groupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(3, since: mark) }
         if self.nodeID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
         if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
+    }
+}
+
+/// A member says that the called name has led to another member of its cluster, which it now misses.
+public struct MemberClaim: WireMessage {
+    public var peer: MetPeer
+    public var callerAddress: String
+
+    public init(peer: MetPeer, callerAddress: String = "") {
+        self.peer = peer
+        self.callerAddress = callerAddress
+    }
+}
+
+extension MemberClaim: ProtobufMessage {
+    public typealias Raw = Raftoral__MemberClaim
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__member_claim__init(raw) }
+    public static var protobufName: StaticString { "raftoral.MemberClaim" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__member_claim__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            peer: try FieldReader.messageOrBlank(raw.pointee.peer),
+            callerAddress: try FieldReader.text(raw.pointee.caller_address, "raftoral.MemberClaim.caller_address"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.callerAddress.isEmpty { writer.text(2, self.callerAddress) }
+        do { let mark = writer.count; self.peer.write(to: &writer); writer.header(1, since: mark) }
+    }
+}
+
+/// An entry of --peers, and the member that has answered there.
+public struct MetPeer: WireMessage {
+    public var name: String
+    public var clusterID: String
+    public var nodeID: NodeID
+
+    public init(name: String = "", clusterID: String = "", nodeID: NodeID = 0) {
+        self.name = name
+        self.clusterID = clusterID
+        self.nodeID = nodeID
+    }
+}
+
+extension MetPeer: ProtobufMessage {
+    public typealias Raw = Raftoral__MetPeer
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__met_peer__init(raw) }
+    public static var protobufName: StaticString { "raftoral.MetPeer" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__met_peer__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            name: try FieldReader.text(raw.pointee.name, "raftoral.MetPeer.name"),
+            clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.MetPeer.cluster_id"),
+            nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.MetPeer.node_id"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.nodeID.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
+        if !self.clusterID.isEmpty { writer.text(2, self.clusterID) }
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }
 
@@ -2336,8 +2419,10 @@ public struct MeetResponse: WireMessage {
     public var isCallerReleased: Bool
     /// A member knows that its cluster has had a leader.
     public var hasElected: Bool
+    /// To the claim: the node stops, and so does the cluster that it has begun alone.
+    public var yields: Bool
 
-    public init(node: Founder, roster: Roster, member: DiscoveryResponse? = nil, founderCount: UInt32 = 0, isNonVoter: Bool = false, isCallerReleased: Bool = false, hasElected: Bool = false) {
+    public init(node: Founder, roster: Roster, member: DiscoveryResponse? = nil, founderCount: UInt32 = 0, isNonVoter: Bool = false, isCallerReleased: Bool = false, hasElected: Bool = false, yields: Bool = false) {
         self.node = node
         self.roster = roster
         self.member = member
@@ -2345,6 +2430,7 @@ public struct MeetResponse: WireMessage {
         self.isNonVoter = isNonVoter
         self.isCallerReleased = isCallerReleased
         self.hasElected = hasElected
+        self.yields = yields
     }
 }
 
@@ -2369,11 +2455,13 @@ extension MeetResponse: ProtobufMessage {
             founderCount: raw.pointee.founder_count,
             isNonVoter: raw.pointee.is_non_voter != 0,
             isCallerReleased: raw.pointee.is_caller_released != 0,
-            hasElected: raw.pointee.has_elected != 0)
+            hasElected: raw.pointee.has_elected != 0,
+            yields: raw.pointee.yields != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.yields { writer.varint(8, self.yields ? 1 : 0) }
         if self.hasElected { writer.varint(7, self.hasElected ? 1 : 0) }
         if self.isCallerReleased { writer.varint(6, self.isCallerReleased ? 1 : 0) }
         if self.isNonVoter { writer.varint(5, self.isNonVoter ? 1 : 0) }
@@ -2395,13 +2483,18 @@ public struct FoundingRecord: WireMessage {
     /// Which member of another cluster has called this node as one of its own.
     public var claim: String
     public var rival: Optional<RivalRecord>
+    public var metPeers: [MetPeer]
+    /// Like `claim`, but it came before --bootstrap had begun a cluster.
+    public var earlyClaim: String
 
-    public init(roster: Roster, commonTokens: [String] = [], founderCountMax: UInt32 = 0, claim: String = "", rival: RivalRecord? = nil) {
+    public init(roster: Roster, commonTokens: [String] = [], founderCountMax: UInt32 = 0, claim: String = "", rival: RivalRecord? = nil, metPeers: [MetPeer] = [], earlyClaim: String = "") {
         self.roster = roster
         self.commonTokens = commonTokens
         self.founderCountMax = founderCountMax
         self.claim = claim
         self.rival = rival
+        self.metPeers = metPeers
+        self.earlyClaim = earlyClaim
     }
 }
 
@@ -2424,11 +2517,15 @@ extension FoundingRecord: ProtobufMessage {
             commonTokens: try FieldReader.list(raw.pointee.n_common_tokens, raw.pointee.common_tokens) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.FoundingRecord.common_tokens") },
             founderCountMax: raw.pointee.founder_count_max,
             claim: try FieldReader.text(raw.pointee.claim, "raftoral.FoundingRecord.claim"),
-            rival: try FieldReader.message(raw.pointee.rival))
+            rival: try FieldReader.message(raw.pointee.rival),
+            metPeers: try FieldReader.list(raw.pointee.n_met_peers, raw.pointee.met_peers) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.FoundingRecord.met_peers") },
+            earlyClaim: try FieldReader.text(raw.pointee.early_claim, "raftoral.FoundingRecord.early_claim"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.earlyClaim.isEmpty { writer.text(7, self.earlyClaim) }
+        for element in self.metPeers.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
         if let value = self.rival { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
         if !self.claim.isEmpty { writer.text(4, self.claim) }
         if self.founderCountMax != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.founderCountMax)) }
@@ -2526,7 +2623,7 @@ public struct DiscoveryResponse: WireMessage {
     public var leaderNodeID: NodeID
     /// Empty when unknown.
     public var leaderAddress: String
-    /// On request: up to 64 members with a stream to this node, the voters first.
+    /// On request: up to 64 nodes with a stream to this node, the voters first.
     public var contacts: [MemberContact]
 
     public init(nodeID: NodeID = 0, role: NodeRole = .follower, highestKnownNodeID: NodeID = 0, address: String = "", clusterID: String = "", leaderNodeID: NodeID = 0, leaderAddress: String = "", contacts: [MemberContact] = []) {

@@ -4,7 +4,7 @@ import pytest
 
 from deployments.ledger import ledger
 from deployments.podman import Project
-from deployments.sandbox import printed, run, shell, until, until_success, wait_for_voters
+from deployments.sandbox import printed, shell, until, until_success, wait_for_voters
 
 SERVICES = ["raftoral-1", "raftoral-2", "raftoral-3"]
 PORTS = "127.0.0.1:5001,127.0.0.1:5002,127.0.0.1:5003"
@@ -44,17 +44,16 @@ def test_new_containers_finish_workflows_that_the_old_ones_began(compose):
     shell("podman exec guide-raftoral-2-1 raftoral cluster verify")
 
 
-def test_a_lost_first_volume_costs_the_others_no_data(compose):
-    """`--bootstrap` founds another cluster. The manual's way back is to replace that flag, and to drop the new volume."""
+def test_a_lost_first_volume_founds_no_second_cluster(compose):
+    """The manual's way back is to replace `--bootstrap`."""
     shell("raftoral variable put shade dark")
     compose("rm --stop --force --volumes raftoral-1")
     compose.up("--no-recreate")
-    until_success("raftoral variable put other cluster")
-    assert run("raftoral variable get shade").returncode != 0
+    until("the first node refuses to found a cluster", lambda: compose.inspect("raftoral-1", "{{.State.Status}}") == "exited")
+    said = shell("podman logs guide-raftoral-1-1 2>&1")
+    assert "would begin a second cluster" in said and "Press Ctrl+C" not in said
     compose("restart raftoral-2 raftoral-3")
-    until("the second node refuses its peer", lambda: compose.inspect("raftoral-2", "{{.State.Status}}") == "exited")
-    advice = shell("podman logs guide-raftoral-2-1 2>&1").rpartition("✗")[2]
-    assert "Keep this directory" in advice and "empty" not in advice
+    assert until_success("raftoral variable get shade --address 127.0.0.1:5002") == "dark"
 
     shell("""sed -i 's/"--bootstrap"/"--peers", "raftoral-2:5001,raftoral-3:5001"/' guide/docker-compose.yml""")
     shell(f"cd guide; docker() {{ docker-compose \"${{@:2}}\"; }}\n{printed('containers.md', 'A lost volume')}")

@@ -92,3 +92,48 @@ def test_the_advice_after_a_second_bootstrap_keeps_the_data(processes):
     services.await_addresses()
     wait_for("the refused node serves again", lambda: processes.run("variable", "get", "color", "--address", second.address)[0] == 0)
     assert get(first, "color").value == b"green"
+
+
+def found_first_under_another_name(processes):
+    """As in a compose file, the others name the first node by another address than the one that it advertises."""
+    port = free_port()
+    name = f"127.0.0.1:{port}"
+
+    def start_first(host, data):
+        return processes.node("--address", f"0.0.0.0:{port}", "--advertise-address", f"{host}:{port}", "--bootstrap", "--data-dir", data, port=port)
+
+    first = start_first("127.0.7.1", "data0").wait_until_running()
+    others = [processes.node("--peers", name, "--data-dir", f"data{index}").wait_until_running() for index in (1, 2)]
+    wait_for_voters(others[0], 3)
+    put(others[0], "color", "green")
+    wait_for("both know their peer", lambda: all((processes.directory / f"data{index}" / "founding").exists() for index in (1, 2)))
+    first.end()
+    return name, others, start_first
+
+
+def test_members_keep_a_first_node_without_its_data_from_founding(processes):
+    name, others, start_first = found_first_under_another_name(processes)
+    # Nobody resolves this name, because the node never serves.
+    lost = start_first("new-container.invalid", "lost")
+    assert lost.wait() == 1 and "would begin a second cluster" in lost.err.text and f"its node 1 at {name}" in lost.err.text
+    assert "Press Ctrl+C" not in lost.out.text
+
+    for node in others:
+        node.end()
+    again = start_first("new-container.invalid", "lost")
+    assert again.wait() == 1 and "would begin a second cluster" in again.err.text
+
+    others = [processes.node("--data-dir", f"data{index + 1}", port=node.port).wait_until_running() for index, node in enumerate(others)]
+    back = processes.node("--peers", others[0].address, "--data-dir", "lost").wait_until_running()
+    assert get(back, "color").value == b"green"
+
+
+def test_members_that_start_later_stop_the_second_cluster_and_serve(processes):
+    name, others, start_first = found_first_under_another_name(processes)
+    for node in others:
+        node.end()
+    stray = start_first("127.0.8.1", "lost").wait_until_running()
+    second = processes.node("--peers", name, "--data-dir", "data1", port=others[0].port).wait_until_running()
+    assert stray.wait() == 1 and "has begun a second cluster" in stray.err.text
+    processes.node("--peers", name, "--data-dir", "data2", port=others[1].port).wait_until_running()
+    assert get(second, "color").value == b"green"

@@ -9,7 +9,7 @@ import pytest
 
 from access.certificates import make_certificates, server_flags
 from storage.small_disks import start
-from support.nodes import free_port, wait_for
+from support.nodes import free_port, wait_for, wait_for_voters
 
 DOCUMENT = (pathlib.Path(__file__).resolve().parents[3] / "docs/operating/troubleshooting.md").read_text()
 provoked = set()
@@ -73,6 +73,15 @@ def test_its_data_is_damaged(processes):
     identity.write_bytes(content)
     error = fails(processes, "--data-dir", "damaged")
     assert quoted("Its data is damaged").search(error), error
+
+
+def test_it_has_begun_a_second_cluster(processes):
+    first = processes.node("--bootstrap").wait_until_running()
+    processes.node("--peers", first.address).wait_until_running()
+    wait_for_voters(first, 2)
+    first.end()
+    error = fails(processes, "-a", first.address, "-b", "--data-dir", "lost")
+    assert quoted("It has begun a second cluster").search(error), error
 
 
 def test_the_directory_belongs_to_another_cluster(processes):

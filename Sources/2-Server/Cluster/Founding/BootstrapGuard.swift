@@ -1,16 +1,65 @@
+import RaftoralAccess
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralStorage
 
-/// Stops a node that has begun a cluster alone, when another cluster has a member at its address. The node has probably lost its
-/// disk, and would serve an empty cluster beside the real one. It keeps its data, because it may have acknowledged writes.
+/// Keeps a node from running a cluster alone, when another cluster has a member at its address or under its name. The node has
+/// probably lost its disk, and would serve an empty cluster beside the real one. It keeps its data, because it may have
+/// acknowledged writes.
 final class BootstrapGuard {
     private let node: NodeContext
     private let membership: MembershipMachine
+    private let discovery: Discovery
     private var askAt: Nanoseconds = 0
 
-    init(node: NodeContext, membership: MembershipMachine) { (self.node, self.membership) = (node, membership) }
+    init(node: NodeContext, membership: MembershipMachine) {
+        (self.node, self.membership) = (node, membership)
+        discovery = Discovery(environment: node.environment, limits: node.limits)
+    }
+
+    // MARK: - Before the cluster begins
+
+    /// Waits for members to call, so that a second cluster acknowledges nothing. A node on loopback is for development, and
+    /// begins at once.
+    static func listen(_ starter: NodeStarter, at address: HostPort) async throws(NodeError) {
+        let (configuration, environment) = (starter.configuration, starter.environment)
+        let file = FoundingFile(configuration, environment)
+        if let claim = try file.record()?.earlyClaim, !claim.isEmpty {
+            throw earlyError(claim, file)
+        }
+        guard configuration.listensBeforeBootstrap, configuration.foundsAlone, !address.isLoopback,
+            !configuration.injectedBugs.contains(.ignoresCallingMembers)
+        else { return }
+        let port = EmptyNodeServer(answering: nil, configuration, environment)
+        let discovery = Discovery(environment: environment, limits: configuration.limits)
+        let end = environment.clock.now + EmptyNodeServer.listeningTime(configuration.limits)
+        starter.ports.substitute = port.server
+        while environment.clock.now < end, port.claim == nil, !Task.isCancelled {
+            await discovery.pause(Discovery.firstBackoff)
+        }
+        var claim = port.claim?.text
+        for caller in port.callers where claim == nil && !Task.isCancelled {
+            claim = await completed { ask(caller, about: address, discovery, completion: $0) }?.text
+        }
+        starter.ports.substitute = nil
+        await port.close()
+        guard !Task.isCancelled else { throw .stopped }
+        guard let claim else { return }
+        try file.update { $0.earlyClaim = claim }
+        throw earlyError(claim, file)
+    }
+
+    private static func earlyError(_ claim: String, _ file: FoundingFile) -> NodeError {
+        .explained(
+            "--bootstrap would begin a second cluster: \(claim). This node has probably lost its data directory.",
+            remedies: [
+                "To return to that cluster, start with --peers in place of --bootstrap.",
+                "If you want a new cluster, stop all nodes of the other one, and delete \(file.path).",
+            ])
+    }
+
+    // MARK: - Afterwards
 
     /// A supervisor starts the node again, and it must not serve until the next call arrives.
     static func refuseIfClaimed(_ configuration: NodeConfiguration, _ environment: Environment) throws(NodeError) {
@@ -27,26 +76,42 @@ final class BootstrapGuard {
             && node.phase == .running && !node.configuration.injectedBugs.contains(.ignoresCallingMembers)
     }
 
-    /// A node of another cluster has opened a stream. Its membership shows whether it means this address.
+    /// A node of another cluster has opened a stream.
     func check(_ caller: PeerHandshake) {
         guard applies, node.clock.now >= askAt else { return }
         askAt = node.clock.now + Discovery.attemptTimeout
-        let client = NodeClient(
-            environment: node.environment, limits: node.limits.wire, target: caller.address,
-            random: SeededRandom(seed: node.random.next()))
+        Self.ask(caller.address, about: node.address, discovery) { [self] claim in
+            if let claim, claim.peer.clusterID == caller.clusterID { _ = yields(to: claim) }
+        }
+    }
+
+    /// The caller's membership shows whether it means this address.
+    private static func ask(
+        _ caller: HostPort, about address: HostPort, _ discovery: Discovery,
+        completion: @escaping (MemberClaim?) -> Void
+    ) {
+        let client = discovery.client(caller)
         client.call(
             ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self,
             timeout: Discovery.attemptTimeout
-        ) { [self] result in
+        ) { result in
             client.close()
-            guard let status = try? result.get(), status.clusterID == caller.clusterID,
-                let former = status.members.first(where: { $0.address == node.address.description })
-            else { return }
-            // The node cannot stop inside a callback of the connection.
-            _ = node.clock.schedule(after: 0) { [self] in
-                stop("the cluster of \(caller.address) has its node \(former.nodeID) at \(node.address)")
-            }
+            guard let status = try? result.get(),
+                let former = status.members.first(where: { $0.address == address.description })
+            else { return completion(nil) }
+            let peer = MetPeer(name: former.address, clusterID: status.clusterID, nodeID: former.nodeID)
+            completion(MemberClaim(peer: peer, callerAddress: caller.description))
         }
+    }
+
+    /// True: the node is about to stop.
+    func yields(to claim: MemberClaim) -> Bool {
+        guard applies, claim.peer.clusterID != node.clusterID, HostPort(claim.callerAddress) != nil,
+            HostPort(claim.peer.name) != nil
+        else { return false }
+        // The node cannot stop inside a callback of the connection.
+        _ = node.clock.schedule(after: 0) { [self] in stop(claim.text) }
+        return true
     }
 
     private func stop(_ claim: String) {
@@ -66,6 +131,16 @@ final class BootstrapGuard {
                     + "that directory at another --address, without --bootstrap.",
                 "If you want this new cluster, stop all nodes of the other one, and delete \(file.path).",
             ])
+    }
+}
+
+extension MemberClaim {
+    fileprivate var text: String {
+        let (caller, name) = (
+            callerAddress.unicodeScalars.prefix(ClusterService.textByteCountMax),
+            peer.name.unicodeScalars.prefix(ClusterService.textByteCountMax)
+        )
+        return "the cluster of \(String(caller)) has its node \(peer.nodeID) at \(String(name))"
     }
 }
 

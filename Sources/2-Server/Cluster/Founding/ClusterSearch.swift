@@ -20,7 +20,6 @@ final class ClusterSearch {
     private let discovery: Discovery
     private let port: EmptyNodeServer
     private var rule: FoundingRule
-    /// By then the members of a cluster that has this address have connected again.
     private let listensUntil: Nanoseconds
     private var reported: (reason: String, at: Nanoseconds)?
     private var pause = Discovery.firstBackoff
@@ -52,8 +51,7 @@ final class ClusterSearch {
         let answer = MeetResponse(
             node: rule.own, roster: rule.record.roster, founderCount: UInt32(founderCount), isNonVoter: rule.isNonVoter)
         port = EmptyNodeServer(answering: answer, configuration, environment)
-        listensUntil =
-            environment.clock.now + .milliseconds(configuration.limits.wire.reconnectBackoffMillisecondsMax) / 2 * 3
+        listensUntil = environment.clock.now + EmptyNodeServer.listeningTime(configuration.limits)
     }
 
     func start() async throws(NodeError) -> Cluster {
@@ -111,7 +109,8 @@ final class ClusterSearch {
             return report(obstacle)
         }
         try FoundingFile(configuration, starter.environment).keep(record)
-        (rule.record, port.answer.roster, pause) = (record, record.roster, Discovery.firstBackoff)
+        (rule.record, pause) = (record, Discovery.firstBackoff)
+        port.answer?.roster = record.roster
         starter.log(.info, "agreed to found a cluster", ["members": "\(record.roster.addresses)"])
         configuration.observer?.promisedToFound()
     }
@@ -165,5 +164,11 @@ extension FoundingFile {
 
     func keep(_ record: FoundingRecord) throws(NodeError) {
         try onStorage { () throws(StorageError) in try save(record.encoded()) }
+    }
+
+    func update(_ change: (inout FoundingRecord) -> Void) throws(NodeError) {
+        var whole = (try? record()) ?? FoundingRecord(roster: Roster())
+        change(&whole)
+        try keep(whole)
     }
 }

@@ -11,22 +11,34 @@ final class EmptyNodeServer {
     private static let callerMilliseconds: UInt64 = 10_000
 
     let server: GRPCServer
-    var answer: MeetResponse
+    /// Nil: the node founds no cluster with others.
+    var answer: MeetResponse?
+    /// The last one.
+    private(set) var claim: MemberClaim?
     private let clock: any Clock
     private var calls: [(address: HostPort, until: Nanoseconds)] = []
 
     /// The members of any cluster that have taken this address for one of theirs lately.
     var callers: [HostPort] { calls.filter { clock.now < $0.until }.map(\.address) }
 
-    init(answering answer: MeetResponse, _ configuration: NodeConfiguration, _ environment: Environment) {
+    /// By then the members of a cluster that has this address have connected again.
+    static func listeningTime(_ limits: Limits) -> Nanoseconds {
+        .milliseconds(limits.wire.reconnectBackoffMillisecondsMax) / 2 * 3
+    }
+
+    init(answering answer: MeetResponse?, _ configuration: NodeConfiguration, _ environment: Environment) {
         (self.answer, clock) = (answer, environment.clock)
         server = GRPCServer(clock: environment.clock, turns: environment.turns, limits: configuration.limits.wire)
         // Callers repeat a call that ends with this code, but not one that is unimplemented.
         let refusal = GRPCStatus(.unavailable, "this node waits for its cluster, and its log says why")
         for method in Method.all { server.streaming(method.path) { $0.finish(refusal) } }
-        server.unary(RaftServicePath.meet) { [weak self] call, _ in
-            guard let self else { return call.fail(refusal) }
-            call.respond(self.answer.encoded())
+        server.unary(RaftServicePath.meet) { [weak self] call, request in
+            if let claim = (try? MeetRequest(decoding: request))?.claim, let caller = HostPort(claim.callerAddress) {
+                self?.claim = claim
+                self?.remember(caller)
+            }
+            guard let answer = self?.answer else { return call.fail(refusal) }
+            call.respond(answer.encoded())
         }
         server.streaming(RaftServicePath.streamMessages) { [weak self] stream in
             if let greeting = PeerHandshake(stream.metadata) { self?.remember(greeting.address) }

@@ -8,8 +8,13 @@ import RaftoralRouter
 struct MeetService {
     let cluster: ClusterService
     let readiness: Readiness
+    let bootstrapGuard: BootstrapGuard
 
     func meet(_ call: any ServiceCall, _ request: MeetRequest) {
+        if let claim = request.claim {
+            return call.respond(
+                MeetResponse(node: Founder(), roster: Roster(), yields: bootstrapGuard.yields(to: claim)))
+        }
         let state = cluster.peers.membership.state
         let id = request.groupIDs.max() ?? .firstWorkflows
         guard isReleased(request), !state.isUndivided, state.workflowGroups.contains(id) else {

@@ -7,10 +7,13 @@ import RaftoralTelemetry
 /// Looks for another cluster among the node's `--peers`, because clients may reach both under one name.
 ///
 /// Every node reports such a rival. Only one whose start was refused because of it stays unready, so that a stray cluster cannot
-/// stop a working one. Silence does not lift that: the rival may be restarting.
+/// stop a working one. Silence does not lift that: the rival may be restarting. A rival that is a lost member of this cluster is
+/// stopped: see `MetPeers`.
 final class RivalWatch {
     /// How often a node asks those of its `--peers` that have no stream to it which cluster they serve.
     static let rivalSearchMilliseconds: UInt64 = 10_000
+    /// How often it asks while it misses a member that one of its `--peers` has led to.
+    static let missedMemberSearchMilliseconds: UInt64 = 500
 
     private let node: NodeContext
     private let peers: PeerTable
@@ -19,7 +22,10 @@ final class RivalWatch {
     private let file: FoundingFile
     private var refusal: RivalRecord?
     private var sightings: [String] = []
+    private var met: MetPeers
     private var searchAt: Nanoseconds
+    /// Nil during a search.
+    private var searchedAt: Nanoseconds? = 0
 
     init(node: NodeContext, peers: PeerTable, search: MemberSearch) {
         self.node = node
@@ -27,7 +33,10 @@ final class RivalWatch {
         self.search = search
         discovery = Discovery(environment: node.environment, limits: node.limits)
         file = FoundingFile(node.configuration, node.environment)
-        searchAt = node.clock.now + .milliseconds(Self.rivalSearchMilliseconds)
+        met = MetPeers(of: node.clusterID, node.configuration, node.environment)
+        // A node that has joined by `--peers` must know its peer before that can lose its disk.
+        let isMeeting = node.configuration.bootstrapExpect == nil && !node.configuration.peers.allSatisfy(met.contains)
+        searchAt = isMeeting ? 0 : node.clock.now + .milliseconds(Self.rivalSearchMilliseconds)
         if var known = try? file.record()?.rival, known.ownClusterID == node.clusterID {
             known.peers = known.peers.filter(node.configuration.peers.map(\.description).contains)
             refusal = known
@@ -45,8 +54,9 @@ final class RivalWatch {
         let clusterIDs = found.flatMap(\.clusterIDs)
         guard !clusterIDs.contains(identity.clusterID), let rival = clusterIDs.first else { return }
         let names = found.filter { $0.clusterIDs.contains(rival) }.map(\.name.description)
-        try FoundingFile(configuration, environment).keep(
-            rival: RivalRecord(ownClusterID: identity.clusterID, rivalClusterID: rival, peers: names))
+        try FoundingFile(configuration, environment).update {
+            $0.rival = RivalRecord(ownClusterID: identity.clusterID, rivalClusterID: rival, peers: names)
+        }
         throw .foreignCluster(
             directory: configuration.dataDirectory, node: identity.nodeID, clusterID: identity.clusterID,
             peersClusterID: rival)
@@ -62,13 +72,22 @@ final class RivalWatch {
 
     /// Called a few times a second.
     func watch(_ now: Nanoseconds) {
-        guard now >= searchAt, node.phase == .running else { return }
-        searchAt = .max
-        let own = peers.membership.state.members.filter {
-            $0.nodeID == node.id || peers.inboundStreams[$0.nodeID] != nil
-        }.map { $0.nodeID == node.id ? node.address : peers.address(of: $0.nodeID) }
-        let names = node.configuration.peers.filter { !own.contains($0) }
-        PeerClusters.ask(names, DiscoveryRequest(), discovery, on: node.environment.network) { [weak self] found in
+        guard let last = searchedAt, node.phase == .running else { return }
+        let missesMember =
+            now >= last + .milliseconds(Self.missedMemberSearchMilliseconds)
+            && met.all.contains { peers.isMissed($0.nodeID, now) }
+        guard now >= searchAt || missesMember else { return }
+        searchedAt = nil
+        let isAbsent = { [peers] in peers.inboundStreams[$0] == nil || peers.isMissed($0, now) }
+        let present = peers.membership.state.members.filter { !isAbsent($0.nodeID) }.map {
+            peers.address(of: $0.nodeID)
+        }
+        let names = node.configuration.peers.filter {
+            $0 != node.address && !(present.contains($0) && met.contains($0))
+        }
+        let claims = met.claims(by: node.address) { isAbsent($0) && !peers.membership.isRemoved($0) }
+        PeerClusters.ask(names, DiscoveryRequest(), claiming: claims, discovery, on: node.environment.network) {
+            [weak self] found in
             self?.take(found)
             self?.search.take(found)
         }
@@ -91,6 +110,10 @@ final class RivalWatch {
             node.log(.warning, "a peer serves another cluster", ["reason": "\(first)"])
         }
         updateRefusal(by: found)
+        do { try met.learn(from: found, by: node.id, isRemoved: peers.membership.isRemoved) } catch {
+            node.log(.warning, "cannot save which peers are members", ["error": "\(error)"])
+        }
+        searchedAt = node.clock.now
         searchAt =
             node.clock.now + (obstacle == nil ? .milliseconds(Self.rivalSearchMilliseconds) : Discovery.backoffMax)
     }
@@ -103,16 +126,8 @@ final class RivalWatch {
         guard names != known.peers else { return }
         known.peers = names
         refusal = known
-        do { try file.keep(rival: known) } catch {
+        do { try file.update { $0.rival = known } } catch {
             node.log(.warning, "cannot save what is known of another cluster", ["error": "\(error)"])
         }
-    }
-}
-
-extension FoundingFile {
-    fileprivate func keep(rival: RivalRecord) throws(NodeError) {
-        var whole = (try? record()) ?? FoundingRecord(roster: Roster())
-        whole.rival = rival
-        try keep(whole)
     }
 }

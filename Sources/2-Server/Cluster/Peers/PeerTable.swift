@@ -75,9 +75,11 @@ final class PeerTable {
     /// The peers whose address is known from a stream or a search.
     var locatedPeers: [NodeID] { inboundStreams.map(\.key) + foundAddresses.map(\.key) }
 
-    /// The members with a stream to this node. The voters come first, because one of them will lead.
+    /// The peers with a stream to this node. The voters come first, because one of them will lead. A peer need not be known as a
+    /// member: a node that has just joined knows none, and may be the only link between two others.
     var contacts: [MemberContact] {
-        let present = inboundStreams.map(\.key).filter(isMember)
+        let listsUnknown = !node.configuration.injectedBugs.contains(.listsOnlyKnownMembers)
+        let present = inboundStreams.map(\.key).filter { isMember($0) || listsUnknown && !membership.isRemoved($0) }
         let voters = Set(groups.flatMap(\.configuration.voters))
         return (present.filter(voters.contains) + present.filter { !voters.contains($0) })
             .prefix(DiscoveryResponse.contactCountMax)
@@ -119,6 +121,11 @@ final class PeerTable {
     func isUnlinked(_ peer: NodeID, _ now: Nanoseconds) -> Bool {
         inboundStreams[peer] == nil
             && now >= (unlinkedSince[peer] ?? now) + .milliseconds(node.limits.node.stalledMilliseconds)
+    }
+
+    /// Whether the member has fallen silent a moment ago, or earlier. Only voters and leaders expect to hear it.
+    func isMissed(_ peer: NodeID, _ now: Nanoseconds) -> Bool {
+        unlinkedSince[peer] != nil || groups[0].isLeader && !isFresh(peer, now)
     }
 
     func isAlive(_ peer: NodeID, _ now: Nanoseconds) -> Bool {

@@ -13,6 +13,7 @@ extension NodeStarter {
         guard id != .none, id <= MembershipMachine.highestAssignableID else {
             throw .joinRefused(reason: "node ids are from 1 to \(MembershipMachine.highestAssignableID)")
         }
+        try await BootstrapGuard.listen(self, at: advertised)
         let membership = MembershipMachine(
             clusterID: makeToken(), firstNode: id, address: advertised.description, groups: Self.groups)
         let first = Self.groups.map { makeMachine(of: $0, membership) }

@@ -150,8 +150,10 @@ final class NodeStarter {
         try BootstrapGuard.refuseIfClaimed(configuration, environment)
         let discovery = Discovery(environment: environment, limits: configuration.limits)
         let request = DiscoveryRequest(listsContacts: true)
+        let claims = MetPeers(of: identity.clusterID, configuration, environment).claims(by: advertised) { _ in true }
         let found = await completed {
-            PeerClusters.ask(configuration.peers, request, discovery, on: environment.network, completion: $0)
+            PeerClusters.ask(
+                configuration.peers, request, claiming: claims, discovery, on: environment.network, completion: $0)
         }
         try RivalWatch.refuseForeignPeers(found, of: identity, configuration, environment)
         if !configuration.injectedBugs.contains(.shakesHandsAtOldAddresses) {

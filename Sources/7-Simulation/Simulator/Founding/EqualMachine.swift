@@ -95,8 +95,8 @@ final class EqualMachine: @unchecked Sendable {
     /// Precondition: this machine has not started yet.
     func takeDisk(_ copy: FaultDisk) { disk = copy }
 
-    func loseDisk(for time: Nanoseconds) {
-        crash(for: time, losesPower: site.random.chance(perMille: 300))
+    func loseDisk(for time: Nanoseconds, mayLosePower: Bool = true) {
+        crash(for: time, losesPower: mayLosePower && site.random.chance(perMille: 300))
         log.record("loses its disk")
         site.statistics.replacedMachines += 1
         disk = FaultDisk(seed: site.random.next())

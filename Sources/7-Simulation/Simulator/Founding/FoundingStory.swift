@@ -25,6 +25,10 @@ package enum FoundingStory: CaseIterable, Sendable {
     case secondBootstrap
     /// All nodes come back under other names, as containers do that are recreated.
     case allMoved
+    /// The first of such containers comes back without its volume, and still has `--bootstrap`.
+    case lostFirstVolume
+    /// All move just when a node has joined, and `--peers` connects them only through that node.
+    case movedWhileJoining
 
     /// Most seeds have random faults.
     package init(seed: UInt64) {
@@ -46,6 +50,8 @@ package enum FoundingStory: CaseIterable, Sendable {
         case .outgrown: site.playOutgrown()
         case .secondBootstrap: site.playSecondBootstrap()
         case .allMoved: RecreatedMachines(site).play()
+        case .lostFirstVolume: RecreatedMachines(site).playLostFirstVolume()
+        case .movedWhileJoining: RecreatedMachines(site).playMoveWhileJoining()
         }
     }
 }

@@ -23,6 +23,8 @@ extension InjectedBug {
         foundingBug("moved nodes do not search", .searchesNoMembers, .allMoved, EqualNodes.settlingRule),
         foundingBug("a member hides where the others are", .listsNoContacts, .allMoved, EqualNodes.settlingRule),
         foundingBug("a copy asks only old addresses", .shakesHandsAtOldAddresses, .allMoved, EqualNodes.copyRule),
+        foundingBug("a restart forgets which peers are members", .forgetsMetPeers, .lostFirstVolume),
+        foundingBug("a joiner hides its callers", .listsOnlyKnownMembers, .movedWhileJoining, EqualNodes.settlingRule),
     ]
 
     private static func foundingBug(

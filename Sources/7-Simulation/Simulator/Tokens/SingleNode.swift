@@ -37,10 +37,11 @@ final class SingleNode {
             random: SeededRandom(seed: 1))
         let environment = loop.environment(network: network.interface(of: loop), disk: disk, randomSeed: 1)
         network.hostUp(loop.host)
-        let configuration = NodeConfiguration(
+        var configuration = NodeConfiguration(
             address: address, dataDirectory: "/data", bootstrap: true, hostName: loop.host, limits: limits)
+        configuration.listensBeforeBootstrap = false
         let bound = LoopBound((self, environment), to: loop)
-        loop.start {
+        loop.start { [configuration] in
             let (single, environment) = bound.value
             single.node = try? await Node.start(
                 configuration, environment: environment, registry: WorkflowRegistry(),

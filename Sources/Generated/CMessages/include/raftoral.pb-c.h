@@ -63,6 +63,8 @@ typedef struct Raftoral__ArchiveProgress Raftoral__ArchiveProgress;
 typedef struct Raftoral__MessageResponse Raftoral__MessageResponse;
 typedef struct Raftoral__CommandOrigin Raftoral__CommandOrigin;
 typedef struct Raftoral__MeetRequest Raftoral__MeetRequest;
+typedef struct Raftoral__MemberClaim Raftoral__MemberClaim;
+typedef struct Raftoral__MetPeer Raftoral__MetPeer;
 typedef struct Raftoral__Founder Raftoral__Founder;
 typedef struct Raftoral__Roster Raftoral__Roster;
 typedef struct Raftoral__MeetResponse Raftoral__MeetResponse;
@@ -1276,10 +1278,43 @@ struct  Raftoral__MeetRequest
    */
   size_t n_group_ids;
   uint64_t *group_ids;
+  /*
+   * comes without the other fields
+   */
+  Raftoral__MemberClaim *claim;
 };
 #define RAFTORAL__MEET_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__meet_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0,NULL }
+    , (char *)protobuf_c_empty_string, 0, 0,NULL, NULL }
+
+
+/*
+ * A member says that the called name has led to another member of its cluster, which it now misses.
+ */
+struct  Raftoral__MemberClaim
+{
+  ProtobufCMessage base;
+  Raftoral__MetPeer *peer;
+  char *caller_address;
+};
+#define RAFTORAL__MEMBER_CLAIM__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__member_claim__descriptor) \
+    , NULL, (char *)protobuf_c_empty_string }
+
+
+/*
+ * An entry of --peers, and the member that has answered there.
+ */
+struct  Raftoral__MetPeer
+{
+  ProtobufCMessage base;
+  char *name;
+  char *cluster_id;
+  uint64_t node_id;
+};
+#define RAFTORAL__MET_PEER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__met_peer__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -1346,10 +1381,14 @@ struct  Raftoral__MeetResponse
    * a member knows that its cluster has had a leader
    */
   protobuf_c_boolean has_elected;
+  /*
+   * to the claim: the node stops, and so does the cluster that it has begun alone
+   */
+  protobuf_c_boolean yields;
 };
 #define RAFTORAL__MEET_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__meet_response__descriptor) \
-    , NULL, NULL, NULL, 0, 0, 0, 0 }
+    , NULL, NULL, NULL, 0, 0, 0, 0, 0 }
 
 
 /*
@@ -1376,10 +1415,16 @@ struct  Raftoral__FoundingRecord
    */
   char *claim;
   Raftoral__RivalRecord *rival;
+  size_t n_met_peers;
+  Raftoral__MetPeer **met_peers;
+  /*
+   * like `claim`, but it came before --bootstrap had begun a cluster
+   */
+  char *early_claim;
 };
 #define RAFTORAL__FOUNDING_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__founding_record__descriptor) \
-    , NULL, 0,NULL, 0, (char *)protobuf_c_empty_string, NULL }
+    , NULL, 0,NULL, 0, (char *)protobuf_c_empty_string, NULL, 0,NULL, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1443,7 +1488,7 @@ struct  Raftoral__DiscoveryResponse
    */
   char *leader_address;
   /*
-   * on request: up to 64 members with a stream to this node, the voters first
+   * on request: up to 64 nodes with a stream to this node, the voters first
    */
   size_t n_contacts;
   Raftoral__MemberContact **contacts;
@@ -4593,6 +4638,44 @@ Raftoral__MeetRequest *
 void   raftoral__meet_request__free_unpacked
                      (Raftoral__MeetRequest *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__MemberClaim methods */
+void   raftoral__member_claim__init
+                     (Raftoral__MemberClaim         *message);
+size_t raftoral__member_claim__get_packed_size
+                     (const Raftoral__MemberClaim   *message);
+size_t raftoral__member_claim__pack
+                     (const Raftoral__MemberClaim   *message,
+                      uint8_t             *out);
+size_t raftoral__member_claim__pack_to_buffer
+                     (const Raftoral__MemberClaim   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__MemberClaim *
+       raftoral__member_claim__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__member_claim__free_unpacked
+                     (Raftoral__MemberClaim *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__MetPeer methods */
+void   raftoral__met_peer__init
+                     (Raftoral__MetPeer         *message);
+size_t raftoral__met_peer__get_packed_size
+                     (const Raftoral__MetPeer   *message);
+size_t raftoral__met_peer__pack
+                     (const Raftoral__MetPeer   *message,
+                      uint8_t             *out);
+size_t raftoral__met_peer__pack_to_buffer
+                     (const Raftoral__MetPeer   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__MetPeer *
+       raftoral__met_peer__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__met_peer__free_unpacked
+                     (Raftoral__MetPeer *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Founder methods */
 void   raftoral__founder__init
                      (Raftoral__Founder         *message);
@@ -6771,6 +6854,12 @@ typedef void (*Raftoral__CommandOrigin_Closure)
 typedef void (*Raftoral__MeetRequest_Closure)
                  (const Raftoral__MeetRequest *message,
                   void *closure_data);
+typedef void (*Raftoral__MemberClaim_Closure)
+                 (const Raftoral__MemberClaim *message,
+                  void *closure_data);
+typedef void (*Raftoral__MetPeer_Closure)
+                 (const Raftoral__MetPeer *message,
+                  void *closure_data);
 typedef void (*Raftoral__Founder_Closure)
                  (const Raftoral__Founder *message,
                   void *closure_data);
@@ -7750,6 +7839,8 @@ extern const ProtobufCMessageDescriptor raftoral__archive_progress__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__message_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__command_origin__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__meet_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__member_claim__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__met_peer__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__founder__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__roster__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__meet_response__descriptor;

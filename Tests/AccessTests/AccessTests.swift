@@ -176,10 +176,10 @@ final class AccessTests: XCTestCase {
             ),
             ("cert", 1, "cert is followed by a name of the certificate"),
             ("cert ada", 1, "no role is given"),
-            ("# x\n\nanyone king", 3, "'king' is none of reader, operator, worker, admin, backup"),
+            ("# x\n\nanyone king", 3, "'king' is none of reader, application, operator, worker, admin, backup"),
             ("anyone reader:", 1, "no namespace follows the : of 'reader:'"),
             ("anyone reader:@A", 1, "no namespace follows the : of 'reader:@A'"),
-            ("anyone king:shop", 1, "'king' is none of reader, operator, worker, admin, backup"),
+            ("anyone king:shop", 1, "'king' is none of reader, application, operator, worker, admin, backup"),
             ("anyone reader@", 1, "no service follows the @ of 'reader@'"),
         ] {
             XCTAssertThrowsError(try AccessPolicy(parsing: text), text) { error in

@@ -3,8 +3,13 @@ package struct Method: Sendable {
     /// Who may call. docs/operating/security.md describes the roles.
     package enum Role: Sendable {
         case anyone, reader, operator_, worker, readerOrWorker, backup, admin
+        /// Applications and operators.
+        case application
         /// Nodes of the cluster, and those that join it.
         case peer, peerOrReader, peerOrAdmin
+
+        /// The call changes workflows, or waits for a change that its caller has asked for.
+        package var isOfClients: Bool { self == .application || self == .operator_ }
     }
 
     /// What a call changes. docs/operating/audit.md says which calls leave a line.

@@ -15,7 +15,7 @@ public enum AccessRole: String, Sendable, CaseIterable {
         switch needed {
         case .anyone, .readerOrWorker: true
         case .reader, .peerOrReader: self != .worker
-        case .operator_: self == .operator_ || self == .admin
+        case .operator_, .application: self == .operator_ || self == .admin
         case .worker: self == .worker || self == .admin
         case .backup, .admin, .peerOrAdmin: self == .admin
         case .peer: false
@@ -35,6 +35,7 @@ public enum AccessRole: String, Sendable, CaseIterable {
 ///     anyone                 ROLE[@Service]…    everybody, without or beside the above
 ///
 /// `ROLE:NAMESPACE` in the place of `ROLE` holds for the workflows of that namespace only. The role `backup` allows only backups.
+/// The role `application` is a reader that also starts, signals, updates and cancels, and manages schedules.
 /// The name of a subject or a group may stand in double quotes. A token's line may have `expires=TIME`.
 /// A line about JWTs holds for one issuer: that of `issuer=URL`, or else the first. Service accounts of Kubernetes default to the second.
 public struct AccessPolicy: Sendable, Equatable {
@@ -44,6 +45,8 @@ public struct AccessPolicy: Sendable, Equatable {
         public var service: String?
         /// Nil: the whole cluster.
         public var namespace: String?
+        /// The role `application` is a reader with this mark, and no case of `AccessRole`, because programs may switch over that.
+        var isApplication = false
     }
 
     enum Subject: Sendable, Equatable {
@@ -207,13 +210,14 @@ public struct AccessPolicy: Sendable, Equatable {
         guard names[0].lowercased() != "backup" else {
             throw Reason("a backup has all namespaces, so write only 'backup'")
         }
-        guard let role = AccessRole(rawValue: names[0].lowercased()) else {
-            throw Reason("'\(names[0])' is none of reader, operator, worker, admin, backup")
+        let isApplication = names[0].lowercased() == "application"
+        guard let role = isApplication ? .reader : AccessRole(rawValue: names[0].lowercased()) else {
+            throw Reason("'\(names[0])' is none of reader, application, operator, worker, admin, backup")
         }
         let (namespace, service) = (names.dropFirst().first, parts.dropFirst().first)
         guard namespace != "" else { throw Reason("no namespace follows the : of '\(word)'") }
         guard service != "" else { throw Reason("no service follows the @ of '\(word)'") }
-        return Grant(role: role, service: service, namespace: namespace)
+        return Grant(role: role, service: service, namespace: namespace, isApplication: isApplication)
     }
 
     private static func digest(_ word: String) -> [UInt8]? {
@@ -242,7 +246,8 @@ extension AccessPolicy.Rule {
 extension AccessPolicy.Grant {
     /// A name without a package stands for a service of Raftoral.
     fileprivate func covers(_ role: Method.Role, _ path: String, in scope: AccessControl.Scope) -> Bool {
-        guard self.role.covers(role), namespace.map(scope.isWithin) ?? true else { return false }
+        guard self.role.covers(role) || isApplication && role == .application, namespace.map(scope.isWithin) ?? true
+        else { return false }
         guard let service else { return true }
         return path.hasPrefix("/\(service)/") || path.hasPrefix("/raftoral.\(service)/")
     }
@@ -253,6 +258,7 @@ extension Method.Role {
         switch self {
         case .anyone, .reader, .peerOrReader: "reader"
         case .operator_: "operator"
+        case .application: "application or operator"
         case .worker: "worker"
         case .readerOrWorker: "reader or worker"
         case .backup: "admin or backup"

@@ -135,12 +135,12 @@ private final class GuardedCall: WrappingCall {
 extension Method {
     /// The calls of peers and those that operate or diagnose the cluster need no lease. Nor do those by which SDKs connect.
     var needsLease: Bool {
-        whenUnready != .stays && namespace != .any || role == .operator_ || path.hasSuffix("/RunNexusTask")
+        whenUnready != .stays && namespace != .any || role.isOfClients || path.hasSuffix("/RunNexusTask")
             || endsOperation
     }
 
     /// A success of the method is no read.
-    var acknowledges: Bool { role == .operator_ || role == .worker || role == .admin || endsOperation }
+    var acknowledges: Bool { role.isOfClients || role == .worker || role == .admin || endsOperation }
 
     /// The sender of a result never repeats it after the answer.
     private var endsOperation: Bool { role == .peer && path.hasSuffix("/CompleteNexusOperation") }

@@ -15,7 +15,10 @@ package struct TokenCommand: NamedCommand {
             details: "It calls no node. The token works once the line is in the --access-file of the nodes.")
 
         @Argument(help: "Who gets the token. The logs of nodes name the caller by it.") var name = "caller"
-        @Option(help: "reader, operator, worker, backup or admin; ROLE:NAMESPACE for one namespace. May be repeated.")
+        @Option(
+            help:
+                "reader, application, operator, worker, backup or admin; ROLE:NAMESPACE for one namespace. May be repeated."
+        )
         var role = ["reader"]
         @Option(
             help: .duration("The time after which nodes refuse it, such as 90d. Default: never."),

@@ -23,7 +23,7 @@ struct TemporalPermission {
         if let namespace, !scope.isWithin(namespace) { return false }
         switch level {
         case .admin: return true
-        case .write: return AccessRole.worker.covers(role) || role == .operator_ || Self.reads(role, path)
+        case .write: return AccessRole.worker.covers(role) || role.isOfClients || Self.reads(role, path)
         case .read: return Self.reads(role, path)
         // Temporal knows this level, but its default authorizer allows it no call.
         case .worker: return AccessRole.worker.covers(role)
@@ -32,7 +32,7 @@ struct TemporalPermission {
 
     /// Returns the weakest permission that allows the call, for a message.
     static func least(for role: Method.Role, _ path: String, in scope: AccessControl.Scope) -> String {
-        let level = reads(role, path) ? "read" : role == .worker || role == .operator_ ? "write" : "admin"
+        let level = reads(role, path) ? "read" : role == .worker || role.isOfClients ? "write" : "admin"
         switch scope {
         case .cluster: return "temporal-system:\(level)"
         case .namespace(let name): return "\(name):\(level)"
@@ -43,7 +43,7 @@ struct TemporalPermission {
     /// Temporal draws this line as proto/methods.toml does, except for four methods.
     private static func reads(_ role: Method.Role, _ path: String) -> Bool {
         guard AccessRole.reader.covers(role) else {
-            return role == .operator_ && path.isExactly(TemporalPath.pollWorkflowExecutionUpdate)
+            return role.isOfClients && path.isExactly(TemporalPath.pollWorkflowExecutionUpdate)
         }
         return !path.isExactly(TemporalPath.listClusters)
             && !path.isExactly(TemporalPath.getNexusEndpoint)

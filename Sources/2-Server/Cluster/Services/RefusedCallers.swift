@@ -29,6 +29,7 @@ extension Method.Role {
         switch self {
         case .anyone: "anyone"
         case .reader: "reader"
+        case .application: "application"
         case .operator_: "operator"
         case .worker: "worker"
         case .readerOrWorker: "reader or worker"

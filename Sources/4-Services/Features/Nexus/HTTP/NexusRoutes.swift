@@ -195,7 +195,7 @@ struct NexusRoutes {
         to endpoint: (@escaping (Temporal.EndpointSpec?) -> Void) -> Void
     ) {
         let caller = exchange.caller(of: Self.methodPath)
-        if let refusal = router.refusal(of: caller, needing: .operator_, in: nil) { return exchange.fail(refusal) }
+        if let refusal = router.refusal(of: caller, needing: .application, in: nil) { return exchange.fail(refusal) }
         guard names.count == 2 || names.count == 3 && names.last == "cancel", !names.contains("") else {
             return exchange.fail("NOT_FOUND", "the path must end in SERVICE/OPERATION or SERVICE/OPERATION/cancel")
         }
@@ -209,7 +209,7 @@ struct NexusRoutes {
                 ("operation", names.joined(separator: "/")),
             ]
             let refusal =
-                router.refusal(of: caller, needing: .operator_, in: worker.namespace) ?? exchange.obstacleToWaiting
+                router.refusal(of: caller, needing: .application, in: worker.namespace) ?? exchange.obstacleToWaiting
                 ?? Validation.queue(worker.taskQueue).map { GRPCStatus(.invalidArgument, $0) }
             if let refusal { return exchange.fail(refusal) }
             exchange.readBody { body in

@@ -116,7 +116,8 @@ place "$fresh" SDKs/Python/raftoral/_wire messages.binpb
 # What server reflection serves: the descriptions of all services, as one FileDescriptorSet.
 protoc --proto_path=proto --proto_path=proto/temporal --include_imports --descriptor_set_out="$fresh/descriptors.bin" raftoral.proto \
     diagnosis.proto groups.proto sign_in.proto transfer.proto export.proto lists.proto workflowservice.proto operatorservice.proto \
-    messaging.proto grpc/health/v1/health.proto grpc/reflection/v1/reflection.proto grpc/reflection/v1alpha/reflection.proto jobs.proto
+    messaging.proto grpc/health/v1/health.proto grpc/reflection/v1/reflection.proto grpc/reflection/v1alpha/reflection.proto jobs.proto \
+    steps.proto
 embed "$fresh/descriptors.bin" proto/ raftoral_descriptor_set $generated/CMessages descriptors
 
 # What the HTTP API reads and writes JSON by, and the list of the page's files.

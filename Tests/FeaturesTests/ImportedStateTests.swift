@@ -87,10 +87,13 @@ extension ExecutionState {
         let attempts = (activities + abandonedActivities).map { one -> [Any?] in
             var options = one.options
             options.taskQueue?.kind = .normal
+            // Each cluster gives its own ids to pauses.
+            var pause = one.pause
+            pause?.pauseID = one.isExhausted ? 1 : 0
             return [
                 one.id, one.eventID, one.attempt, options.encoded(), one.scheduledMilliseconds, one.attemptMilliseconds,
                 one.isStarted ? one.dueMilliseconds : nil, one.heartbeatDetails, one.lastFailure,
-                one.cancelRequestedEventID, one.pause, one.isHeld, one.endedMilliseconds,
+                one.cancelRequestedEventID, pause, one.isHeld, one.endedMilliseconds,
             ]
         }
         let recordedUpdates = updates.filter { $0.acceptedEventID > 0 }.sorted {

@@ -6,7 +6,7 @@ import XCTest
 @testable import RaftoralFeatures
 
 final class NamespaceRulesTests: XCTestCase {
-    private let rules = NamespaceRules(retentionMillisecondsMin: 3_600_000)
+    private let rules = NamespaceRules(retentionMillisecondsMin: 3_600_000, pausesSteps: false)
 
     private func registration(_ change: (inout Temporal.RegisterNamespaceRequest) -> Void) -> String? {
         var request = Temporal.RegisterNamespaceRequest(
@@ -39,6 +39,13 @@ final class NamespaceRulesTests: XCTestCase {
         XCTAssertNil(registration { ($0.historyArchivalState, $0.activeClusterName) = (.disabled, "active") })
         XCTAssertNotNil(registration { $0.visibilityArchivalState = .enabled })
         XCTAssertNotNil(registration { $0.clusters = [.init(clusterName: "other")] })
+    }
+
+    func test_theChoiceToPauseWaitsForTheUpgrade() {
+        XCTAssertEqual(
+            registration { $0.data["raftoral.on_max_attempts"] = "pause" },
+            "steps can pause once all nodes run 0.6.0: finish the upgrade")
+        XCTAssertNil(registration { $0.data["raftoral.on_max_attempts"] = "fail" })
     }
 
     func test_anUpdateMayRepeatWhatIsThereButNotUndoADeprecation() {

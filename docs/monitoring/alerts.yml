@@ -16,6 +16,13 @@ groups:
         annotations:
           summary: "{{ $value }} workflows of {{ $labels.type }} in {{ $labels.namespace }} are stuck: {{ $labels.reason }}"
           runbook: docs/operating/monitoring.md#raftoraltasksfail
+      - alert: RaftoralStepsPaused
+        expr: sum by (job, namespace, type, reason) (raftoral_stuck_workflows{reason=~"StepPaused|StepInDoubt"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} workflows of {{ $labels.type }} in {{ $labels.namespace }} have a step that waits for an answer"
+          runbook: docs/operating/monitoring.md#raftoralstepspaused
       - alert: RaftoralBacklog
         expr: sum by (job, namespace, queue, reason) (raftoral_stuck_workflows{reason=~"Backlog|Limit|NoHandler"}) > 0
         for: 15m

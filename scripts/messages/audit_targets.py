@@ -17,6 +17,7 @@ REQUEST = {
     "updateId": "request.meta.update_id operations.update_workflow.request.meta.update_id",
     "activityId": "activity_id ActivityRequest:id ActivityOptionsRequest:id",
     "activityType": "activity_type.name ActivityRequest:type ActivityOptionsRequest:type",
+    "answer": "AnswerStepRequest:answer StartBatchAnswerRequest:answer",
     "operationId": "operation_id",
     "scheduleId": "schedule_id",
     "jobId": "job_id",

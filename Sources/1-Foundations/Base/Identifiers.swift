@@ -129,6 +129,21 @@ public let defaultNamespace = "default"
 /// The key in the data of `RegisterNamespace` whose value is the group that gets the namespace. It is not stored.
 package let namespaceGroupKey = "raftoral.group"
 
+/// The key in the data of a namespace whose value is an `OnMaxAttempts`, for the steps that make no choice of their own.
+package let namespaceOnMaxAttemptsKey = "raftoral.on_max_attempts"
+
+/// What becomes of a step whose attempts are used up.
+package enum OnMaxAttempts: String, CaseIterable, Sendable {
+    /// It waits for an operator's answer, and its run stays open.
+    case pause
+    /// The code gets its last failure.
+    case fail
+
+    /// A step chooses by this entry among the non-retryable error types of its retry policy, where Temporal also names timeouts.
+    /// So each of Temporal's SDKs can choose, and the history records the choice.
+    package var errorType: String { "RaftoralOnMaxAttempts:\(rawValue)" }
+}
+
 extension [GroupID] {
     /// Reads a value of `namespaceGroupKey`, such as `2` or `1,2,3`.
     package init?(placement text: String) {

@@ -176,4 +176,8 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     package static let forgetsMetPeers = NodeInjectedBugs(rawValue: 1 << 84)
     /// A node without the membership does not say where its callers are.
     package static let listsOnlyKnownMembers = NodeInjectedBugs(rawValue: 1 << 85)
+    /// A step that has chosen to pause fails all the same.
+    package static let failsPausingSteps = NodeInjectedBugs(rawValue: 1 << 86)
+    /// An answer ends any pause of its step.
+    package static let answersAnyPause = NodeInjectedBugs(rawValue: 1 << 87)
 }

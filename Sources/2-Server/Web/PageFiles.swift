@@ -36,7 +36,7 @@ struct PageFiles {
 
     init(_ codecs: CodecServers) {
         var count = 0
-        let deflater = MessageDeflater(byteCountPerTurnMax: .max)
+        let deflater = MessageDeflater(byteCountPerTurnMax: .max, level: 6)
         let start = raftoral_page_files(&count)
         for file in UnsafeBufferPointer(start: start, count: count) {
             let name = String(cString: file.name)

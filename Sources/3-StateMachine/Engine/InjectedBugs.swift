@@ -65,6 +65,10 @@ public struct EngineInjectedBugs: Sendable {
     package var forgetsContinuedActions = false
     /// An update with a start does not look for its id among the earlier runs.
     package var forgetsInterruptedUpdates = false
+    /// A step that has chosen to pause fails all the same.
+    package var failsPausingSteps = false
+    /// An answer ends any pause of its step.
+    package var answersAnyPause = false
 
     public init() {}
 }

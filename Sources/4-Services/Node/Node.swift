@@ -21,6 +21,7 @@ public final class Node {
         ExportCalls.self,
         ActivityCalls.self,
         LostAttemptCalls.self,
+        PausedStepCalls.self,
         WorkerDeployments.self,
         Batches.self,
         Nexus.self,

@@ -400,6 +400,8 @@ package final class EngineMachine: StateMachine {
         engine.injectedBugs.limitsEachShard = injectedBugs.contains(.limitsEachShard)
         engine.injectedBugs.drainsAtHome = injectedBugs.contains(.drainsAtHome)
         engine.injectedBugs.endsAdoptedChildren = injectedBugs.contains(.endsAdoptedChildren)
+        engine.injectedBugs.failsPausingSteps = injectedBugs.contains(.failsPausingSteps)
+        engine.injectedBugs.answersAnyPause = injectedBugs.contains(.answersAnyPause)
         engine.injectedBugs.forgetsInterruptedUpdates = injectedBugs.contains(.forgetsInterruptedUpdates)
         engine.injectedBugs.forgetsContinuedActions = injectedBugs.contains(.forgetsContinuedActions)
         engine.injectedBugs.forgetsPins = injectedBugs.contains(.forgetsPins)

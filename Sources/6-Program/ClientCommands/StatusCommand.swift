@@ -116,7 +116,7 @@ package struct StatusCommand: ClientCommand {
             group.messageLines + [
                 "→ Fix the cause, then retry from the failed step. This command shows the plan, and --yes runs it:",
                 group.retryCommand,
-            ])
+            ] + group.newest.adviceToPause(in: group.namespace))
     }
 
     private func showGroup(_ count: String, _ title: String, example: String, facts: [String], _ lines: [String]) {
@@ -157,6 +157,17 @@ extension FailureGroup {
     }
 }
 
+extension RunFailure {
+    /// At most one line.
+    func adviceToPause(in namespace: String) -> [String] {
+        guard hasUsedUpAttempts else { return [] }
+        return [
+            "The step has used up its attempts. To let such steps wait instead, choose on_max_attempts=\"pause\" in the app, or run: "
+                + "raftoral namespace update \(namespace.shellQuoted) --on-max-attempts pause\(typedConnectionFlags())"
+        ]
+    }
+}
+
 extension WorkflowProblem {
     /// The next steps, for the user to copy.
     fileprivate var commands: [String] {
@@ -165,6 +176,11 @@ extension WorkflowProblem {
         }
         if reason == .callbackLost { return ["\(command("webhook resend")) --origin \(cause.shellQuoted)"] }
         if reason == .scheduleStopped { return [command("schedule describe", about: scheduleID)] }
+        if reason == .stepInDoubt { return ["\(command("step list")) --query \(query.shellQuoted)"] }
+        if reason == .stepPaused {
+            let job = command("batch start retry-steps --reason retry")
+            return ["\(job) --activity-type=\(activityType.shellQuoted) --query \(query.shellQuoted)"]
+        }
         let noun = isOfActivities ? "activity" : isOfOperations ? "operation" : "workflow"
         guard count > 1 else { return workflowID.isEmpty ? [] : [command("\(noun) describe", about: workflowID)] }
         var commands = ["\(noun) list"]

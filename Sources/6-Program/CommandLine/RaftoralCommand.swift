@@ -71,7 +71,7 @@ struct RaftoralCommand: NamedCommand {
         version: Version.text,
         sections: [
             "Workflow": [
-                StatusCommand.self, WorkflowCommand.self, ActivityCommand.self, ScheduleCommand.self,
+                StatusCommand.self, WorkflowCommand.self, StepCommand.self, ActivityCommand.self, ScheduleCommand.self,
                 BatchCommand.self,
                 OperationCommand.self, WebhookCommand.self, VariableCommand.self, UICommand.self,
             ],

@@ -5134,7 +5134,52 @@ void   raftoral__engine__decide_attempt__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__decide_attempt__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[87] =
+void   raftoral__engine__answer_step__init
+                     (Raftoral__Engine__AnswerStep         *message)
+{
+  static const Raftoral__Engine__AnswerStep init_value = RAFTORAL__ENGINE__ANSWER_STEP__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__answer_step__get_packed_size
+                     (const Raftoral__Engine__AnswerStep *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__answer_step__pack
+                     (const Raftoral__Engine__AnswerStep *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__answer_step__pack_to_buffer
+                     (const Raftoral__Engine__AnswerStep *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__AnswerStep *
+       raftoral__engine__answer_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__AnswerStep *)
+     protobuf_c_message_unpack (&raftoral__engine__answer_step__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__answer_step__free_unpacked
+                     (Raftoral__Engine__AnswerStep *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[88] =
 {
   {
     "start",
@@ -6180,6 +6225,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "answer_step",
+    500,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, answer_step),
+    &raftoral__engine__answer_step__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -6190,6 +6247,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   79,   /* field[79] = allot */
   25,   /* field[25] = announce_query */
   76,   /* field[76] = answer_messages */
+  87,   /* field[87] = answer_step */
   41,   /* field[41] = batch_step */
   62,   /* field[62] = begin_import */
   2,   /* field[2] = cancel */
@@ -6270,7 +6328,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[19 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[20 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -6291,7 +6349,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 330, 78 },
   { 360, 79 },
   { 400, 80 },
-  { 0, 87 }
+  { 500, 87 },
+  { 0, 88 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -6301,10 +6360,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  87,
+  88,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  19,  raftoral__engine__execution_command__number_ranges,
+  20,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8464,7 +8523,7 @@ const ProtobufCMessageDescriptor raftoral__engine__queue_settings__descriptor =
   (ProtobufCMessageInit) raftoral__engine__queue_settings__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__configure_queue__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__engine__configure_queue__field_descriptors[5] =
 {
   {
     "kind",
@@ -8514,17 +8573,31 @@ static const ProtobufCFieldDescriptor raftoral__engine__configure_queue__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "only_creates",
+    500,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ConfigureQueue, only_creates),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__configure_queue__field_indices_by_name[] = {
   3,   /* field[3] = attribute */
   2,   /* field[2] = key_limit */
   0,   /* field[0] = kind */
+  4,   /* field[4] = only_creates */
   1,   /* field[1] = request */
 };
-static const ProtobufCIntRange raftoral__engine__configure_queue__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__configure_queue__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 500, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__configure_queue__descriptor =
 {
@@ -8534,10 +8607,10 @@ const ProtobufCMessageDescriptor raftoral__engine__configure_queue__descriptor =
   "Raftoral__Engine__ConfigureQueue",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ConfigureQueue),
-  4,
+  5,
   raftoral__engine__configure_queue__field_descriptors,
   raftoral__engine__configure_queue__field_indices_by_name,
-  1,  raftoral__engine__configure_queue__number_ranges,
+  2,  raftoral__engine__configure_queue__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__configure_queue__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -9784,7 +9857,7 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_progress__descriptor =
   (ProtobufCMessageInit) raftoral__engine__batch_progress__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__batch_variant__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__batch_variant__field_descriptors[8] =
 {
   {
     "repairs",
@@ -9846,18 +9919,58 @@ static const ProtobufCFieldDescriptor raftoral__engine__batch_variant__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "answer",
+    500,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchVariant, answer),
+    &raftoral__engine__step_answer__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "result",
+    501,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchVariant, result),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "even_if_acted",
+    502,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchVariant, even_if_acted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__batch_variant__field_indices_by_name[] = {
   1,   /* field[1] = allows_repeats */
+  5,   /* field[5] = answer */
   3,   /* field[3] = decides_again */
+  7,   /* field[7] = even_if_acted */
   2,   /* field[2] = pauses */
   0,   /* field[0] = repairs */
+  6,   /* field[6] = result */
   4,   /* field[4] = steps */
 };
-static const ProtobufCIntRange raftoral__engine__batch_variant__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__batch_variant__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 500, 5 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__batch_variant__descriptor =
 {
@@ -9867,10 +9980,10 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_variant__descriptor =
   "Raftoral__Engine__BatchVariant",
   "raftoral.engine",
   sizeof(Raftoral__Engine__BatchVariant),
-  5,
+  8,
   raftoral__engine__batch_variant__field_descriptors,
   raftoral__engine__batch_variant__field_indices_by_name,
-  1,  raftoral__engine__batch_variant__number_ranges,
+  2,  raftoral__engine__batch_variant__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__batch_variant__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -13399,7 +13512,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[73] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[74] =
 {
   {
     "run_id",
@@ -14277,11 +14390,24 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "answer_fingerprints",
+    500,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__ExecutionState, n_answer_fingerprints),
+    offsetof(Raftoral__Engine__ExecutionState, answer_fingerprints),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
   10,   /* field[10] = activities */
   52,   /* field[52] = activity */
+  73,   /* field[73] = answer_fingerprints */
   38,   /* field[38] = attached_requests */
   19,   /* field[19] = attempt */
   69,   /* field[69] = awaits_family_milliseconds */
@@ -14353,7 +14479,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   51,   /* field[51] = versioning */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[15 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[16 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -14370,7 +14496,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 220, 63 },
   { 310, 64 },
   { 400, 65 },
-  { 0, 73 }
+  { 500, 73 },
+  { 0, 74 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -14380,10 +14507,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  73,
+  74,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  15,  raftoral__engine__execution_state__number_ranges,
+  16,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -16630,7 +16757,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descri
   (ProtobufCMessageInit) raftoral__engine__pending_workflow_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[26] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[29] =
 {
   {
     "scheduled_event_id",
@@ -16944,6 +17071,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "former_attempt_count",
+    500,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, former_attempt_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "return_count",
+    501,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, return_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "return_message",
+    502,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, return_message),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_activity__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -16953,6 +17116,7 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   17,   /* field[17] = clears_heartbeat */
   23,   /* field[23] = control_fingerprints */
   14,   /* field[14] = ended_milliseconds */
+  26,   /* field[26] = former_attempt_count */
   24,   /* field[24] = has_changed_options */
   10,   /* field[10] = heartbeat_details */
   11,   /* field[11] = heartbeat_milliseconds */
@@ -16965,6 +17129,8 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   5,   /* field[5] = queued */
   9,   /* field[9] = request_id */
   16,   /* field[16] = reset */
+  27,   /* field[27] = return_count */
+  28,   /* field[28] = return_message */
   0,   /* field[0] = scheduled_event_id */
   3,   /* field[3] = scheduled_milliseconds */
   20,   /* field[20] = slot */
@@ -16973,14 +17139,15 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   18,   /* field[18] = token_check */
   22,   /* field[22] = version */
 };
-static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[5 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[6 + 1] =
 {
   { 1, 0 },
   { 95, 21 },
   { 160, 22 },
   { 400, 24 },
   { 403, 25 },
-  { 0, 26 }
+  { 500, 26 },
+  { 0, 29 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor =
 {
@@ -16990,14 +17157,14 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor 
   "Raftoral__Engine__PendingActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingActivity),
-  26,
+  29,
   raftoral__engine__pending_activity__field_descriptors,
   raftoral__engine__pending_activity__field_indices_by_name,
-  5,  raftoral__engine__pending_activity__number_ranges,
+  6,  raftoral__engine__pending_activity__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__activity_pause__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__engine__activity_pause__field_descriptors[5] =
 {
   {
     "milliseconds",
@@ -17047,18 +17214,32 @@ static const ProtobufCFieldDescriptor raftoral__engine__activity_pause__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "pause_id",
+    500,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ActivityPause, pause_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__activity_pause__field_indices_by_name[] = {
   1,   /* field[1] = identity */
   3,   /* field[3] = keeps_deadline */
   0,   /* field[0] = milliseconds */
+  4,   /* field[4] = pause_id */
   2,   /* field[2] = reason */
 };
-static const ProtobufCIntRange raftoral__engine__activity_pause__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__activity_pause__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 70, 3 },
-  { 0, 4 }
+  { 500, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__activity_pause__descriptor =
 {
@@ -17068,10 +17249,10 @@ const ProtobufCMessageDescriptor raftoral__engine__activity_pause__descriptor =
   "Raftoral__Engine__ActivityPause",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ActivityPause),
-  4,
+  5,
   raftoral__engine__activity_pause__field_descriptors,
   raftoral__engine__activity_pause__field_indices_by_name,
-  2,  raftoral__engine__activity_pause__number_ranges,
+  3,  raftoral__engine__activity_pause__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__activity_pause__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -17549,6 +17730,109 @@ const ProtobufCMessageDescriptor raftoral__engine__decide_attempt__descriptor =
   (ProtobufCMessageInit) raftoral__engine__decide_attempt__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__engine__answer_step__field_descriptors[6] =
+{
+  {
+    "execution",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AnswerStep, execution),
+    &temporal__api__common__v1__workflow_execution__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "activity_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AnswerStep, activity_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "pause_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AnswerStep, pause_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "answer",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AnswerStep, answer),
+    &raftoral__engine__step_answer__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "result",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AnswerStep, result),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AnswerStep, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__answer_step__field_indices_by_name[] = {
+  1,   /* field[1] = activity_id */
+  3,   /* field[3] = answer */
+  0,   /* field[0] = execution */
+  5,   /* field[5] = identity */
+  2,   /* field[2] = pause_id */
+  4,   /* field[4] = result */
+};
+static const ProtobufCIntRange raftoral__engine__answer_step__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__answer_step__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.AnswerStep",
+  "AnswerStep",
+  "Raftoral__Engine__AnswerStep",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__AnswerStep),
+  6,
+  raftoral__engine__answer_step__field_descriptors,
+  raftoral__engine__answer_step__field_indices_by_name,
+  1,  raftoral__engine__answer_step__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__answer_step__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCEnumValue raftoral__engine__split_phase__enum_values_by_number[3] =
 {
   { "SPLIT_PHASE_ABORTED", "RAFTORAL__ENGINE__SPLIT_PHASE__SPLIT_PHASE_ABORTED", 0 },
@@ -17771,5 +18055,37 @@ const ProtobufCEnumDescriptor raftoral__engine__partner_fate__descriptor =
   raftoral__engine__partner_fate__enum_values_by_name,
   1,
   raftoral__engine__partner_fate__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue raftoral__engine__step_answer__enum_values_by_number[4] =
+{
+  { "STEP_ANSWER_UNSPECIFIED", "RAFTORAL__ENGINE__STEP_ANSWER__STEP_ANSWER_UNSPECIFIED", 0 },
+  { "STEP_ANSWER_RETRY", "RAFTORAL__ENGINE__STEP_ANSWER__STEP_ANSWER_RETRY", 1 },
+  { "STEP_ANSWER_COMPLETE", "RAFTORAL__ENGINE__STEP_ANSWER__STEP_ANSWER_COMPLETE", 2 },
+  { "STEP_ANSWER_FAIL", "RAFTORAL__ENGINE__STEP_ANSWER__STEP_ANSWER_FAIL", 3 },
+};
+static const ProtobufCIntRange raftoral__engine__step_answer__value_ranges[] = {
+{0, 0},{0, 4}
+};
+static const ProtobufCEnumValueIndex raftoral__engine__step_answer__enum_values_by_name[4] =
+{
+  { "STEP_ANSWER_COMPLETE", 2 },
+  { "STEP_ANSWER_FAIL", 3 },
+  { "STEP_ANSWER_RETRY", 1 },
+  { "STEP_ANSWER_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor raftoral__engine__step_answer__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.engine.StepAnswer",
+  "StepAnswer",
+  "Raftoral__Engine__StepAnswer",
+  "raftoral.engine",
+  4,
+  raftoral__engine__step_answer__enum_values_by_number,
+  4,
+  raftoral__engine__step_answer__enum_values_by_name,
+  1,
+  raftoral__engine__step_answer__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };

@@ -3539,7 +3539,7 @@ const ProtobufCMessageDescriptor raftoral__failure_message__descriptor =
   (ProtobufCMessageInit) raftoral__failure_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__run_failure__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__run_failure__field_descriptors[9] =
 {
   {
     "run_id",
@@ -3637,10 +3637,23 @@ static const ProtobufCFieldDescriptor raftoral__run_failure__field_descriptors[8
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "has_used_up_attempts",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunFailure, has_used_up_attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__run_failure__field_indices_by_name[] = {
   4,   /* field[4] = cause */
   5,   /* field[5] = failure_message */
+  8,   /* field[8] = has_used_up_attempts */
   6,   /* field[6] = query */
   7,   /* field[7] = reset_run_id */
   0,   /* field[0] = run_id */
@@ -3651,7 +3664,7 @@ static const unsigned raftoral__run_failure__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__run_failure__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__run_failure__descriptor =
 {
@@ -3661,7 +3674,7 @@ const ProtobufCMessageDescriptor raftoral__run_failure__descriptor =
   "Raftoral__RunFailure",
   "raftoral",
   sizeof(Raftoral__RunFailure),
-  8,
+  9,
   raftoral__run_failure__field_descriptors,
   raftoral__run_failure__field_indices_by_name,
   1,  raftoral__run_failure__number_ranges,
@@ -8253,7 +8266,7 @@ const ProtobufCMessageDescriptor raftoral__decide_lost_attempt_response__descrip
   (ProtobufCMessageInit) raftoral__decide_lost_attempt_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[31] =
+static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[33] =
 {
   { "WAIT_REASON_UNSPECIFIED", "RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_NO_WORKER", "RAFTORAL__WAIT_REASON__WAIT_REASON_NO_WORKER", 1 },
@@ -8286,11 +8299,13 @@ static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[31]
   { "WAIT_REASON_IMPORT", "RAFTORAL__WAIT_REASON__WAIT_REASON_IMPORT", 161 },
   { "WAIT_REASON_OTHER_SHARD", "RAFTORAL__WAIT_REASON__WAIT_REASON_OTHER_SHARD", 170 },
   { "WAIT_REASON_LOST", "RAFTORAL__WAIT_REASON__WAIT_REASON_LOST", 171 },
+  { "WAIT_REASON_STEP_PAUSED", "RAFTORAL__WAIT_REASON__WAIT_REASON_STEP_PAUSED", 500 },
+  { "WAIT_REASON_STEP_IN_DOUBT", "RAFTORAL__WAIT_REASON__WAIT_REASON_STEP_IN_DOUBT", 501 },
 };
 static const ProtobufCIntRange raftoral__wait_reason__value_ranges[] = {
-{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{160, 27},{170, 29},{0, 31}
+{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{160, 27},{170, 29},{500, 31},{0, 33}
 };
-static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[31] =
+static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[33] =
 {
   { "WAIT_REASON_ACTIVITY", 8 },
   { "WAIT_REASON_ACTIVITY_FAILS", 3 },
@@ -8317,6 +8332,8 @@ static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[
   { "WAIT_REASON_RUNS_FAIL", 23 },
   { "WAIT_REASON_SCHEDULE_STOPPED", 21 },
   { "WAIT_REASON_SIGNAL", 13 },
+  { "WAIT_REASON_STEP_IN_DOUBT", 32 },
+  { "WAIT_REASON_STEP_PAUSED", 31 },
   { "WAIT_REASON_TERMINATED", 25 },
   { "WAIT_REASON_TIMER", 11 },
   { "WAIT_REASON_UNSPECIFIED", 0 },
@@ -8331,11 +8348,11 @@ const ProtobufCEnumDescriptor raftoral__wait_reason__descriptor =
   "WaitReason",
   "Raftoral__WaitReason",
   "raftoral",
-  31,
+  33,
   raftoral__wait_reason__enum_values_by_number,
-  31,
+  33,
   raftoral__wait_reason__enum_values_by_name,
-  7,
+  8,
   raftoral__wait_reason__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };

@@ -4087,6 +4087,186 @@ void   raftoral__set_limit_response__free_unpacked
   assert(message->base.descriptor == &raftoral__set_limit_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__create_limit_request__init
+                     (Raftoral__CreateLimitRequest         *message)
+{
+  static const Raftoral__CreateLimitRequest init_value = RAFTORAL__CREATE_LIMIT_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__create_limit_request__get_packed_size
+                     (const Raftoral__CreateLimitRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__create_limit_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__create_limit_request__pack
+                     (const Raftoral__CreateLimitRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__create_limit_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__create_limit_request__pack_to_buffer
+                     (const Raftoral__CreateLimitRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__create_limit_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__CreateLimitRequest *
+       raftoral__create_limit_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__CreateLimitRequest *)
+     protobuf_c_message_unpack (&raftoral__create_limit_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__create_limit_request__free_unpacked
+                     (Raftoral__CreateLimitRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__create_limit_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__create_limit_response__init
+                     (Raftoral__CreateLimitResponse         *message)
+{
+  static const Raftoral__CreateLimitResponse init_value = RAFTORAL__CREATE_LIMIT_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__create_limit_response__get_packed_size
+                     (const Raftoral__CreateLimitResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__create_limit_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__create_limit_response__pack
+                     (const Raftoral__CreateLimitResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__create_limit_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__create_limit_response__pack_to_buffer
+                     (const Raftoral__CreateLimitResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__create_limit_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__CreateLimitResponse *
+       raftoral__create_limit_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__CreateLimitResponse *)
+     protobuf_c_message_unpack (&raftoral__create_limit_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__create_limit_response__free_unpacked
+                     (Raftoral__CreateLimitResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__create_limit_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__create_rate_request__init
+                     (Raftoral__CreateRateRequest         *message)
+{
+  static const Raftoral__CreateRateRequest init_value = RAFTORAL__CREATE_RATE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__create_rate_request__get_packed_size
+                     (const Raftoral__CreateRateRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__create_rate_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__create_rate_request__pack
+                     (const Raftoral__CreateRateRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__create_rate_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__create_rate_request__pack_to_buffer
+                     (const Raftoral__CreateRateRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__create_rate_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__CreateRateRequest *
+       raftoral__create_rate_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__CreateRateRequest *)
+     protobuf_c_message_unpack (&raftoral__create_rate_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__create_rate_request__free_unpacked
+                     (Raftoral__CreateRateRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__create_rate_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__create_rate_response__init
+                     (Raftoral__CreateRateResponse         *message)
+{
+  static const Raftoral__CreateRateResponse init_value = RAFTORAL__CREATE_RATE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__create_rate_response__get_packed_size
+                     (const Raftoral__CreateRateResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__create_rate_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__create_rate_response__pack
+                     (const Raftoral__CreateRateResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__create_rate_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__create_rate_response__pack_to_buffer
+                     (const Raftoral__CreateRateResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__create_rate_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__CreateRateResponse *
+       raftoral__create_rate_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__CreateRateResponse *)
+     protobuf_c_message_unpack (&raftoral__create_rate_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__create_rate_response__free_unpacked
+                     (Raftoral__CreateRateResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__create_rate_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__set_namespace_limits_request__limits_entry__init
                      (Raftoral__SetNamespaceLimitsRequest__LimitsEntry         *message)
 {
@@ -14828,6 +15008,170 @@ const ProtobufCMessageDescriptor raftoral__set_limit_response__descriptor =
   (ProtobufCMessageInit) raftoral__set_limit_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__create_limit_request__field_descriptors[2] =
+{
+  {
+    "limit",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CreateLimitRequest, limit),
+    &raftoral__running_limit__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespace",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CreateLimitRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__create_limit_request__field_indices_by_name[] = {
+  0,   /* field[0] = limit */
+  1,   /* field[1] = namespace */
+};
+static const ProtobufCIntRange raftoral__create_limit_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__create_limit_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.CreateLimitRequest",
+  "CreateLimitRequest",
+  "Raftoral__CreateLimitRequest",
+  "raftoral",
+  sizeof(Raftoral__CreateLimitRequest),
+  2,
+  raftoral__create_limit_request__field_descriptors,
+  raftoral__create_limit_request__field_indices_by_name,
+  1,  raftoral__create_limit_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__create_limit_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__create_limit_response__field_descriptors NULL
+#define raftoral__create_limit_response__field_indices_by_name NULL
+#define raftoral__create_limit_response__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__create_limit_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.CreateLimitResponse",
+  "CreateLimitResponse",
+  "Raftoral__CreateLimitResponse",
+  "raftoral",
+  sizeof(Raftoral__CreateLimitResponse),
+  0,
+  raftoral__create_limit_response__field_descriptors,
+  raftoral__create_limit_response__field_indices_by_name,
+  0,  raftoral__create_limit_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__create_limit_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__create_rate_request__field_descriptors[4] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CreateRateRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CreateRateRequest, task_queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "tasks_per_second",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_DOUBLE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CreateRateRequest, tasks_per_second),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "per_key",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CreateRateRequest, per_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__create_rate_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  3,   /* field[3] = per_key */
+  1,   /* field[1] = task_queue */
+  2,   /* field[2] = tasks_per_second */
+};
+static const ProtobufCIntRange raftoral__create_rate_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__create_rate_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.CreateRateRequest",
+  "CreateRateRequest",
+  "Raftoral__CreateRateRequest",
+  "raftoral",
+  sizeof(Raftoral__CreateRateRequest),
+  4,
+  raftoral__create_rate_request__field_descriptors,
+  raftoral__create_rate_request__field_indices_by_name,
+  1,  raftoral__create_rate_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__create_rate_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__create_rate_response__field_descriptors NULL
+#define raftoral__create_rate_response__field_indices_by_name NULL
+#define raftoral__create_rate_response__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__create_rate_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.CreateRateResponse",
+  "CreateRateResponse",
+  "Raftoral__CreateRateResponse",
+  "raftoral",
+  sizeof(Raftoral__CreateRateResponse),
+  0,
+  raftoral__create_rate_response__field_descriptors,
+  raftoral__create_rate_response__field_indices_by_name,
+  0,  raftoral__create_rate_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__create_rate_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__set_namespace_limits_request__limits_entry__field_descriptors[2] =
 {
   {
@@ -14986,7 +15330,7 @@ const ProtobufCMessageDescriptor raftoral__get_worker_limits_request__descriptor
   (ProtobufCMessageInit) raftoral__get_worker_limits_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_worker_limits_response__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__get_worker_limits_response__field_descriptors[5] =
 {
   {
     "history_events",
@@ -15036,17 +15380,30 @@ static const ProtobufCFieldDescriptor raftoral__get_worker_limits_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "pauses_steps",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetWorkerLimitsResponse, pauses_steps),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_worker_limits_response__field_indices_by_name[] = {
   1,   /* field[1] = history_bytes */
   0,   /* field[0] = history_events */
+  4,   /* field[4] = pauses_steps */
   2,   /* field[2] = payload_bytes */
   3,   /* field[3] = takes_streams */
 };
 static const ProtobufCIntRange raftoral__get_worker_limits_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__get_worker_limits_response__descriptor =
 {
@@ -15056,7 +15413,7 @@ const ProtobufCMessageDescriptor raftoral__get_worker_limits_response__descripto
   "Raftoral__GetWorkerLimitsResponse",
   "raftoral",
   sizeof(Raftoral__GetWorkerLimitsResponse),
-  4,
+  5,
   raftoral__get_worker_limits_response__field_descriptors,
   raftoral__get_worker_limits_response__field_indices_by_name,
   1,  raftoral__get_worker_limits_response__number_ranges,
@@ -19616,7 +19973,7 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                      &raftoral__raft_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descriptors[16] =
+static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descriptors[18] =
 {
   { "StartWorkflow", &raftoral__start_workflow_request__descriptor, &raftoral__start_workflow_response__descriptor },
   { "GetWorkflowResult", &raftoral__get_workflow_result_request__descriptor, &raftoral__get_workflow_result_response__descriptor },
@@ -19630,6 +19987,8 @@ static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descri
   { "UpdateWorkflow", &raftoral__update_workflow_request__descriptor, &raftoral__update_workflow_response__descriptor },
   { "DeleteWorkflow", &raftoral__delete_workflow_request__descriptor, &raftoral__delete_workflow_response__descriptor },
   { "SetLimit", &raftoral__set_limit_request__descriptor, &raftoral__set_limit_response__descriptor },
+  { "CreateLimit", &raftoral__create_limit_request__descriptor, &raftoral__create_limit_response__descriptor },
+  { "CreateRate", &raftoral__create_rate_request__descriptor, &raftoral__create_rate_response__descriptor },
   { "ListLimits", &raftoral__list_limits_request__descriptor, &raftoral__list_limits_response__descriptor },
   { "SetNamespaceLimits", &raftoral__set_namespace_limits_request__descriptor, &raftoral__set_namespace_limits_response__descriptor },
   { "GetNamespaceUsage", &raftoral__get_namespace_usage_request__descriptor, &raftoral__get_namespace_usage_response__descriptor },
@@ -19637,17 +19996,19 @@ static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descri
 };
 const unsigned raftoral__workflow_service__method_indices_by_name[] = {
   6,        /* CancelWorkflow */
+  12,        /* CreateLimit */
+  13,        /* CreateRate */
   10,        /* DeleteWorkflow */
   2,        /* DescribeWorkflow */
-  14,        /* GetNamespaceUsage */
-  15,        /* GetWorkerLimits */
+  16,        /* GetNamespaceUsage */
+  17,        /* GetWorkerLimits */
   7,        /* GetWorkflowProgress */
   1,        /* GetWorkflowResult */
-  12,        /* ListLimits */
+  14,        /* ListLimits */
   3,        /* ListWorkflows */
   8,        /* QueryWorkflow */
   11,        /* SetLimit */
-  13,        /* SetNamespaceLimits */
+  15,        /* SetNamespaceLimits */
   5,        /* SignalWorkflow */
   0,        /* StartWorkflow */
   4,        /* TerminateWorkflow */
@@ -19660,7 +20021,7 @@ const ProtobufCServiceDescriptor raftoral__workflow_service__descriptor =
   "WorkflowService",
   "Raftoral__WorkflowService",
   "raftoral",
-  16,
+  18,
   raftoral__workflow_service__method_descriptors,
   raftoral__workflow_service__method_indices_by_name
 };
@@ -19760,13 +20121,29 @@ void raftoral__workflow_service__set_limit(ProtobufCService *service,
   assert(service->descriptor == &raftoral__workflow_service__descriptor);
   service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__workflow_service__create_limit(ProtobufCService *service,
+                                              const Raftoral__CreateLimitRequest *input,
+                                              Raftoral__CreateLimitResponse_Closure closure,
+                                              void *closure_data)
+{
+  assert(service->descriptor == &raftoral__workflow_service__descriptor);
+  service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__workflow_service__create_rate(ProtobufCService *service,
+                                             const Raftoral__CreateRateRequest *input,
+                                             Raftoral__CreateRateResponse_Closure closure,
+                                             void *closure_data)
+{
+  assert(service->descriptor == &raftoral__workflow_service__descriptor);
+  service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__workflow_service__list_limits(ProtobufCService *service,
                                              const Raftoral__ListLimitsRequest *input,
                                              Raftoral__ListLimitsResponse_Closure closure,
                                              void *closure_data)
 {
   assert(service->descriptor == &raftoral__workflow_service__descriptor);
-  service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__workflow_service__set_namespace_limits(ProtobufCService *service,
                                                       const Raftoral__SetNamespaceLimitsRequest *input,
@@ -19774,7 +20151,7 @@ void raftoral__workflow_service__set_namespace_limits(ProtobufCService *service,
                                                       void *closure_data)
 {
   assert(service->descriptor == &raftoral__workflow_service__descriptor);
-  service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 15, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__workflow_service__get_namespace_usage(ProtobufCService *service,
                                                      const Raftoral__GetNamespaceUsageRequest *input,
@@ -19782,7 +20159,7 @@ void raftoral__workflow_service__get_namespace_usage(ProtobufCService *service,
                                                      void *closure_data)
 {
   assert(service->descriptor == &raftoral__workflow_service__descriptor);
-  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 16, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__workflow_service__get_worker_limits(ProtobufCService *service,
                                                    const Raftoral__GetWorkerLimitsRequest *input,
@@ -19790,7 +20167,7 @@ void raftoral__workflow_service__get_worker_limits(ProtobufCService *service,
                                                    void *closure_data)
 {
   assert(service->descriptor == &raftoral__workflow_service__descriptor);
-  service->invoke(service, 15, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 17, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *service,
                                        Raftoral__WorkflowService_ServiceDestroy destroy)

@@ -221,6 +221,35 @@ public enum PartnerFate: ProtobufEnum {
     }
 }
 
+public enum StepAnswer: ProtobufEnum {
+    case unspecified
+    case retry
+    case complete
+    case fail
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .unspecified
+        case 1: self = .retry
+        case 2: self = .complete
+        case 3: self = .fail
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .unspecified: 0
+        case .retry: 1
+        case .complete: 2
+        case .fail: 3
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 /// What the log says about the runs that SDK workers advance. Only inputs: what follows from them is found by applying them.
 /// The time of an entry stands in its envelope.
 public indirect enum ExecutionCommand: ComparedByEncoding {
@@ -371,6 +400,8 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case endDoubting(ExecutionCommand.EndDoubting)
     case decideAttempt(ExecutionCommand.DecideAttempt)
     case setGate(ExecutionCommand.SetGate)
+    /// From protocol level 10 on.
+    case answerStep(ExecutionCommand.AnswerStep)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -475,6 +506,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 404: self = .endDoubting(try FieldReader.present(raw.pointee.end_doubting, "raftoral.engine.ExecutionCommand.end_doubting"))
         case 405: self = .decideAttempt(try FieldReader.present(raw.pointee.decide_attempt, "raftoral.engine.ExecutionCommand.decide_attempt"))
         case 406: self = .setGate(try FieldReader.present(raw.pointee.set_gate, "raftoral.engine.ExecutionCommand.set_gate"))
+        case 500: self = .answerStep(try FieldReader.present(raw.pointee.answer_step, "raftoral.engine.ExecutionCommand.answer_step"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -482,6 +514,7 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .answerStep(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(500, since: mark) }
         case .setGate(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(406, since: mark) }
         case .decideAttempt(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(405, since: mark) }
         case .endDoubting(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(404, since: mark) }
@@ -1664,12 +1697,15 @@ extension ExecutionCommand {
         public var keyLimit: Optional<Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate>
         /// With `key_limit`.
         public var attribute: String
+        /// From protocol level 10 on: a limit or a rate that exists stays.
+        public var onlyCreates: Bool
 
-        public init(kind: QueueKind = .workflow, request: Temporal.UpdateTaskQueueConfigRequest, keyLimit: Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate? = nil, attribute: String = "") {
+        public init(kind: QueueKind = .workflow, request: Temporal.UpdateTaskQueueConfigRequest, keyLimit: Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate? = nil, attribute: String = "", onlyCreates: Bool = false) {
             self.kind = kind
             self.request = request
             self.keyLimit = keyLimit
             self.attribute = attribute
+            self.onlyCreates = onlyCreates
         }
     }
 }
@@ -1683,11 +1719,13 @@ extension ExecutionCommand.ConfigureQueue: ProtobufMapped {
             kind: QueueKind(rawValue: Int32(truncatingIfNeeded: raw.pointee.kind.rawValue)),
             request: try FieldReader.messageOrBlank(raw.pointee.request),
             keyLimit: try FieldReader.message(raw.pointee.key_limit),
-            attribute: try FieldReader.text(raw.pointee.attribute, "raftoral.engine.ConfigureQueue.attribute"))
+            attribute: try FieldReader.text(raw.pointee.attribute, "raftoral.engine.ConfigureQueue.attribute"),
+            onlyCreates: raw.pointee.only_creates != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.onlyCreates { writer.varint(500, self.onlyCreates ? 1 : 0) }
         if !self.attribute.isEmpty { writer.text(4, self.attribute) }
         if let value = self.keyLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(2, since: mark) }
@@ -2378,13 +2416,21 @@ public struct BatchVariant: ComparedByEncoding {
     /// From protocol level 9 on, as is the next field.
     public var decidesAgain: Bool
     public var steps: [String]
+    /// From protocol level 10 on.
+    /// the job gives it to the paused steps among the activities that its request would unpause.
+    public var answer: StepAnswer
+    public var result: [UInt8]
+    public var evenIfActed: Bool
 
-    public init(repairs: Bool = false, allowsRepeats: Bool = false, pauses: Bool = false, decidesAgain: Bool = false, steps: [String] = []) {
+    public init(repairs: Bool = false, allowsRepeats: Bool = false, pauses: Bool = false, decidesAgain: Bool = false, steps: [String] = [], answer: StepAnswer = .unspecified, result: [UInt8] = [], evenIfActed: Bool = false) {
         self.repairs = repairs
         self.allowsRepeats = allowsRepeats
         self.pauses = pauses
         self.decidesAgain = decidesAgain
         self.steps = steps
+        self.answer = answer
+        self.result = result
+        self.evenIfActed = evenIfActed
     }
 }
 
@@ -2407,11 +2453,17 @@ extension BatchVariant: ProtobufMessage {
             allowsRepeats: raw.pointee.allows_repeats != 0,
             pauses: raw.pointee.pauses != 0,
             decidesAgain: raw.pointee.decides_again != 0,
-            steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.BatchVariant.steps") })
+            steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.BatchVariant.steps") },
+            answer: StepAnswer(rawValue: Int32(truncatingIfNeeded: raw.pointee.answer.rawValue)),
+            result: FieldReader.bytes(raw.pointee.result),
+            evenIfActed: raw.pointee.even_if_acted != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.evenIfActed { writer.varint(502, self.evenIfActed ? 1 : 0) }
+        if !self.result.isEmpty { writer.bytes(501, self.result) }
+        if self.answer.rawValue != 0 { writer.varint(500, UInt64(truncatingIfNeeded: self.answer.rawValue)) }
         for element in self.steps.reversed() { writer.text(5, element) }
         if self.decidesAgain { writer.varint(4, self.decidesAgain ? 1 : 0) }
         if self.pauses { writer.varint(3, self.pauses ? 1 : 0) }
@@ -4438,6 +4490,8 @@ public struct ExecutionState: ComparedByEncoding {
     public var operations: [PendingOperation]
     /// Each keeps its place.
     public var callbacks: [PendingCallback]
+    /// From protocol level 10 on: of the last answers to its paused activities.
+    public var answerFingerprints: [Int64]
     /// The last completions from other groups that its chain has taken.
     public var takenDeliveries: [Int64]
     public var standalone: Optional<Standalone>
@@ -4463,7 +4517,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -4524,6 +4578,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.pauses = pauses
         self.operations = operations
         self.callbacks = callbacks
+        self.answerFingerprints = answerFingerprints
         self.takenDeliveries = takenDeliveries
         self.standalone = standalone
         self.failedActivities = failedActivities
@@ -4633,6 +4688,7 @@ extension ExecutionState: ProtobufMessage {
             pauses: try FieldReader.list(raw.pointee.n_pauses, raw.pointee.pauses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.pauses") },
             operations: try FieldReader.list(raw.pointee.n_operations, raw.pointee.operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.operations") },
             callbacks: try FieldReader.list(raw.pointee.n_callbacks, raw.pointee.callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.callbacks") },
+            answerFingerprints: FieldReader.numbers(raw.pointee.n_answer_fingerprints, raw.pointee.answer_fingerprints),
             takenDeliveries: FieldReader.numbers(raw.pointee.n_taken_deliveries, raw.pointee.taken_deliveries),
             standalone: try Standalone.load(raw),
             failedActivities: try FieldReader.list(raw.pointee.n_failed_activities, raw.pointee.failed_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.failed_activities") },
@@ -4649,6 +4705,7 @@ extension ExecutionState: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.answerFingerprints.isEmpty { let mark = writer.count; for element in self.answerFingerprints.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(500, since: mark) }
         if let value = self.turns { do { let mark = writer.count; value.write(to: &writer); writer.header(407, since: mark) } }
         for element in self.earlierUpdates.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(406, since: mark) } }
         for element in self.lateOperations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(405, since: mark) } }
@@ -6220,7 +6277,10 @@ public struct PendingActivity: ComparedByEncoding {
         @usableFromInline var controlFingerprints: [Int64]
         @usableFromInline var hasChangedOptions: Bool
         @usableFromInline var isInDoubt: Bool
-        init(scheduledEventID: Int64, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32, scheduledMilliseconds: Int64, attemptMilliseconds: Int64, isQueued: Bool, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, heartbeatDetails: [UInt8], heartbeatMilliseconds: Int64, lastFailure: [UInt8], cancelRequestedEventID: Int64, endedMilliseconds: Int64, pause: ActivityPause?, isReset: Bool, clearsHeartbeat: Bool, tokenCheck: UInt64, optionByteCount: Int64, slot: Slot?, isHeld: Bool, version: String, controlFingerprints: [Int64], hasChangedOptions: Bool, isInDoubt: Bool) {
+        @usableFromInline var formerAttemptCount: Int32
+        @usableFromInline var returnCount: Int32
+        @usableFromInline var returnMessage: String
+        init(scheduledEventID: Int64, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32, scheduledMilliseconds: Int64, attemptMilliseconds: Int64, isQueued: Bool, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, heartbeatDetails: [UInt8], heartbeatMilliseconds: Int64, lastFailure: [UInt8], cancelRequestedEventID: Int64, endedMilliseconds: Int64, pause: ActivityPause?, isReset: Bool, clearsHeartbeat: Bool, tokenCheck: UInt64, optionByteCount: Int64, slot: Slot?, isHeld: Bool, version: String, controlFingerprints: [Int64], hasChangedOptions: Bool, isInDoubt: Bool, formerAttemptCount: Int32, returnCount: Int32, returnMessage: String) {
             self.scheduledEventID = scheduledEventID
             self.attributes = attributes
             self.attempt = attempt
@@ -6247,6 +6307,9 @@ public struct PendingActivity: ComparedByEncoding {
             self.controlFingerprints = controlFingerprints
             self.hasChangedOptions = hasChangedOptions
             self.isInDoubt = isInDoubt
+            self.formerAttemptCount = formerAttemptCount
+            self.returnCount = returnCount
+            self.returnMessage = returnMessage
         }
     }
 
@@ -6374,13 +6437,29 @@ public struct PendingActivity: ComparedByEncoding {
         _read { yield _fields.isInDoubt }
         _modify { _own(); yield &_fields.isInDoubt }
     }
+    /// From protocol level 10 on.
+    /// before its last pause. The retry policy counts from there.
+    @inlinable public var formerAttemptCount: Int32 {
+        _read { yield _fields.formerAttemptCount }
+        _modify { _own(); yield &_fields.formerAttemptCount }
+    }
+    /// How often in a row workers have given the attempt back.
+    @inlinable public var returnCount: Int32 {
+        _read { yield _fields.returnCount }
+        _modify { _own(); yield &_fields.returnCount }
+    }
+    /// Why the last one has.
+    @inlinable public var returnMessage: String {
+        _read { yield _fields.returnMessage }
+        _modify { _own(); yield &_fields.returnMessage }
+    }
 
-    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false, version: String = "", controlFingerprints: [Int64] = [], hasChangedOptions: Bool = false, isInDoubt: Bool = false) {
-        _fields = Fields(scheduledEventID: scheduledEventID, attributes: attributes, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, attemptMilliseconds: attemptMilliseconds, isQueued: isQueued, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, heartbeatDetails: heartbeatDetails, heartbeatMilliseconds: heartbeatMilliseconds, lastFailure: lastFailure, cancelRequestedEventID: cancelRequestedEventID, endedMilliseconds: endedMilliseconds, pause: pause, isReset: isReset, clearsHeartbeat: clearsHeartbeat, tokenCheck: tokenCheck, optionByteCount: optionByteCount, slot: slot, isHeld: isHeld, version: version, controlFingerprints: controlFingerprints, hasChangedOptions: hasChangedOptions, isInDoubt: isInDoubt)
+    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false, version: String = "", controlFingerprints: [Int64] = [], hasChangedOptions: Bool = false, isInDoubt: Bool = false, formerAttemptCount: Int32 = 0, returnCount: Int32 = 0, returnMessage: String = "") {
+        _fields = Fields(scheduledEventID: scheduledEventID, attributes: attributes, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, attemptMilliseconds: attemptMilliseconds, isQueued: isQueued, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, heartbeatDetails: heartbeatDetails, heartbeatMilliseconds: heartbeatMilliseconds, lastFailure: lastFailure, cancelRequestedEventID: cancelRequestedEventID, endedMilliseconds: endedMilliseconds, pause: pause, isReset: isReset, clearsHeartbeat: clearsHeartbeat, tokenCheck: tokenCheck, optionByteCount: optionByteCount, slot: slot, isHeld: isHeld, version: version, controlFingerprints: controlFingerprints, hasChangedOptions: hasChangedOptions, isInDoubt: isInDoubt, formerAttemptCount: formerAttemptCount, returnCount: returnCount, returnMessage: returnMessage)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, attributes: _fields.attributes, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, attemptMilliseconds: _fields.attemptMilliseconds, isQueued: _fields.isQueued, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, heartbeatDetails: _fields.heartbeatDetails, heartbeatMilliseconds: _fields.heartbeatMilliseconds, lastFailure: _fields.lastFailure, cancelRequestedEventID: _fields.cancelRequestedEventID, endedMilliseconds: _fields.endedMilliseconds, pause: _fields.pause, isReset: _fields.isReset, clearsHeartbeat: _fields.clearsHeartbeat, tokenCheck: _fields.tokenCheck, optionByteCount: _fields.optionByteCount, slot: _fields.slot, isHeld: _fields.isHeld, version: _fields.version, controlFingerprints: _fields.controlFingerprints, hasChangedOptions: _fields.hasChangedOptions, isInDoubt: _fields.isInDoubt) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, attributes: _fields.attributes, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, attemptMilliseconds: _fields.attemptMilliseconds, isQueued: _fields.isQueued, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, heartbeatDetails: _fields.heartbeatDetails, heartbeatMilliseconds: _fields.heartbeatMilliseconds, lastFailure: _fields.lastFailure, cancelRequestedEventID: _fields.cancelRequestedEventID, endedMilliseconds: _fields.endedMilliseconds, pause: _fields.pause, isReset: _fields.isReset, clearsHeartbeat: _fields.clearsHeartbeat, tokenCheck: _fields.tokenCheck, optionByteCount: _fields.optionByteCount, slot: _fields.slot, isHeld: _fields.isHeld, version: _fields.version, controlFingerprints: _fields.controlFingerprints, hasChangedOptions: _fields.hasChangedOptions, isInDoubt: _fields.isInDoubt, formerAttemptCount: _fields.formerAttemptCount, returnCount: _fields.returnCount, returnMessage: _fields.returnMessage) }
 }
 
 extension PendingActivity: ProtobufMessage {
@@ -6423,11 +6502,17 @@ extension PendingActivity: ProtobufMessage {
             version: try FieldReader.text(raw.pointee.version, "raftoral.engine.PendingActivity.version"),
             controlFingerprints: FieldReader.numbers(raw.pointee.n_control_fingerprints, raw.pointee.control_fingerprints),
             hasChangedOptions: raw.pointee.has_changed_options != 0,
-            isInDoubt: raw.pointee.is_in_doubt != 0)
+            isInDoubt: raw.pointee.is_in_doubt != 0,
+            formerAttemptCount: raw.pointee.former_attempt_count,
+            returnCount: raw.pointee.return_count,
+            returnMessage: try FieldReader.text(raw.pointee.return_message, "raftoral.engine.PendingActivity.return_message"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.returnMessage.isEmpty { writer.text(502, self.returnMessage) }
+        if self.returnCount != 0 { writer.varint(501, UInt64(truncatingIfNeeded: self.returnCount)) }
+        if self.formerAttemptCount != 0 { writer.varint(500, UInt64(truncatingIfNeeded: self.formerAttemptCount)) }
         if self.isInDoubt { writer.varint(403, self.isInDoubt ? 1 : 0) }
         if self.hasChangedOptions { writer.varint(400, self.hasChangedOptions ? 1 : 0) }
         if !self.controlFingerprints.isEmpty { let mark = writer.count; for element in self.controlFingerprints.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(161, since: mark) }
@@ -6463,12 +6548,15 @@ public struct ActivityPause: ComparedByEncoding {
     public var reason: String
     /// The schedule-to-close timeout may end the activity meanwhile.
     public var keepsDeadline: Bool
+    /// From protocol level 10 on; not 0: the attempts are used up, and answers name this.
+    public var pauseID: UInt64
 
-    public init(milliseconds: Int64 = 0, identity: String = "", reason: String = "", keepsDeadline: Bool = false) {
+    public init(milliseconds: Int64 = 0, identity: String = "", reason: String = "", keepsDeadline: Bool = false, pauseID: UInt64 = 0) {
         self.milliseconds = milliseconds
         self.identity = identity
         self.reason = reason
         self.keepsDeadline = keepsDeadline
+        self.pauseID = pauseID
     }
 }
 
@@ -6490,11 +6578,13 @@ extension ActivityPause: ProtobufMessage {
             milliseconds: raw.pointee.milliseconds,
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.ActivityPause.identity"),
             reason: try FieldReader.text(raw.pointee.reason, "raftoral.engine.ActivityPause.reason"),
-            keepsDeadline: raw.pointee.keeps_deadline != 0)
+            keepsDeadline: raw.pointee.keeps_deadline != 0,
+            pauseID: raw.pointee.pause_id)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.pauseID != 0 { writer.varint(500, UInt64(truncatingIfNeeded: self.pauseID)) }
         if self.keepsDeadline { writer.varint(70, self.keepsDeadline ? 1 : 0) }
         if !self.reason.isEmpty { writer.text(3, self.reason) }
         if !self.identity.isEmpty { writer.text(2, self.identity) }
@@ -6765,6 +6855,53 @@ extension ExecutionCommand.DecideAttempt: ProtobufMapped {
         if self.repeatsLastAttempt { writer.varint(5, self.repeatsLastAttempt ? 1 : 0) }
         if self.retries { writer.varint(4, self.retries ? 1 : 0) }
         if self.startedIndex.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.startedIndex.rawValue)) }
+        if !self.activityID.isEmpty { writer.text(2, self.activityID) }
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
+    }
+}
+
+extension ExecutionCommand {
+    /// Ends the pause of an activity that has used up its attempts.
+    public struct AnswerStep: Equatable, Sendable {
+        public var execution: Optional<Temporal.WorkflowExecution>
+        public var activityID: String
+        public var pauseID: UInt64
+        public var answer: StepAnswer
+        /// Temporal.api.common.v1.Payloads.
+        public var result: [UInt8]
+        public var identity: String
+
+        public init(execution: Temporal.WorkflowExecution? = nil, activityID: String = "", pauseID: UInt64 = 0, answer: StepAnswer = .unspecified, result: [UInt8] = [], identity: String = "") {
+            self.execution = execution
+            self.activityID = activityID
+            self.pauseID = pauseID
+            self.answer = answer
+            self.result = result
+            self.identity = identity
+        }
+    }
+}
+
+extension ExecutionCommand.AnswerStep: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__AnswerStep
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__answer_step__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            execution: try FieldReader.message(raw.pointee.execution),
+            activityID: try FieldReader.text(raw.pointee.activity_id, "raftoral.engine.AnswerStep.activity_id"),
+            pauseID: raw.pointee.pause_id,
+            answer: StepAnswer(rawValue: Int32(truncatingIfNeeded: raw.pointee.answer.rawValue)),
+            result: FieldReader.bytes(raw.pointee.result),
+            identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.AnswerStep.identity"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(6, self.identity) }
+        if !self.result.isEmpty { writer.bytes(5, self.result) }
+        if self.answer.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.answer.rawValue)) }
+        if self.pauseID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.pauseID)) }
         if !self.activityID.isEmpty { writer.text(2, self.activityID) }
         if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }

@@ -31,6 +31,10 @@ public enum WaitReason: ProtobufEnum {
     case otherShard
     /// A child or an operation will not report its end, or an attempt's result may be lost.
     case lost
+    /// A step has used up its attempts, and waits for an operator's answer.
+    case stepPaused
+    /// The same for a step with a single attempt, which may have acted.
+    case stepInDoubt
     /// Only of problems.
     /// an import that is unfinished.
     case `import`
@@ -100,6 +104,8 @@ public enum WaitReason: ProtobufEnum {
         case 161: self = .`import`
         case 170: self = .otherShard
         case 171: self = .lost
+        case 500: self = .stepPaused
+        case 501: self = .stepInDoubt
         default: self = .unrecognized(rawValue)
         }
     }
@@ -137,6 +143,8 @@ public enum WaitReason: ProtobufEnum {
         case .`import`: 161
         case .otherShard: 170
         case .lost: 171
+        case .stepPaused: 500
+        case .stepInDoubt: 501
         case .unrecognized(let number): number
         }
     }
@@ -713,8 +721,10 @@ public struct RunFailure: WireMessage {
     public var query: String
     /// The run that a reset has made of it.
     public var resetRunID: String
+    /// The step could have paused instead.
+    public var hasUsedUpAttempts: Bool
 
-    public init(runID: String = "", workflowID: String = "", summary: String = "", step: String = "", cause: String = "", failureMessage: String = "", query: String = "", resetRunID: String = "") {
+    public init(runID: String = "", workflowID: String = "", summary: String = "", step: String = "", cause: String = "", failureMessage: String = "", query: String = "", resetRunID: String = "", hasUsedUpAttempts: Bool = false) {
         self.runID = runID
         self.workflowID = workflowID
         self.summary = summary
@@ -723,6 +733,7 @@ public struct RunFailure: WireMessage {
         self.failureMessage = failureMessage
         self.query = query
         self.resetRunID = resetRunID
+        self.hasUsedUpAttempts = hasUsedUpAttempts
     }
 }
 
@@ -748,11 +759,13 @@ extension RunFailure: ProtobufMessage {
             cause: try FieldReader.text(raw.pointee.cause, "raftoral.RunFailure.cause"),
             failureMessage: try FieldReader.text(raw.pointee.failure_message, "raftoral.RunFailure.failure_message"),
             query: try FieldReader.text(raw.pointee.query, "raftoral.RunFailure.query"),
-            resetRunID: try FieldReader.text(raw.pointee.reset_run_id, "raftoral.RunFailure.reset_run_id"))
+            resetRunID: try FieldReader.text(raw.pointee.reset_run_id, "raftoral.RunFailure.reset_run_id"),
+            hasUsedUpAttempts: raw.pointee.has_used_up_attempts != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.hasUsedUpAttempts { writer.varint(9, self.hasUsedUpAttempts ? 1 : 0) }
         if !self.resetRunID.isEmpty { writer.text(8, self.resetRunID) }
         if !self.query.isEmpty { writer.text(7, self.query) }
         if !self.failureMessage.isEmpty { writer.text(6, self.failureMessage) }

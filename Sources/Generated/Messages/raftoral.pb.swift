@@ -4419,6 +4419,143 @@ extension SetLimitResponse: ProtobufMessage {
     }
 }
 
+public struct CreateLimitRequest: WireMessage {
+    public var limit: RunningLimit
+    /// Empty: default.
+    public var namespace: String
+
+    public init(limit: RunningLimit, namespace: String = "") {
+        self.limit = limit
+        self.namespace = namespace
+    }
+}
+
+extension CreateLimitRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__CreateLimitRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__create_limit_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.CreateLimitRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__create_limit_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            limit: try FieldReader.messageOrBlank(raw.pointee.limit),
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.CreateLimitRequest.namespace"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(2, self.namespace) }
+        do { let mark = writer.count; self.limit.write(to: &writer); writer.header(1, since: mark) }
+    }
+}
+
+public struct CreateLimitResponse: WireMessage {
+    public init() {
+    }
+}
+
+extension CreateLimitResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__CreateLimitResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__create_limit_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.CreateLimitResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__create_limit_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+    }
+}
+
+public struct CreateRateRequest: WireMessage {
+    /// Empty: default.
+    public var namespace: String
+    public var taskQueue: String
+    public var tasksPerSecond: Double
+    /// The rate is for each fairness key.
+    public var perKey: Bool
+
+    public init(namespace: String = "", taskQueue: String = "", tasksPerSecond: Double = 0, perKey: Bool = false) {
+        self.namespace = namespace
+        self.taskQueue = taskQueue
+        self.tasksPerSecond = tasksPerSecond
+        self.perKey = perKey
+    }
+}
+
+extension CreateRateRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__CreateRateRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__create_rate_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.CreateRateRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__create_rate_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.CreateRateRequest.namespace"),
+            taskQueue: try FieldReader.text(raw.pointee.task_queue, "raftoral.CreateRateRequest.task_queue"),
+            tasksPerSecond: raw.pointee.tasks_per_second,
+            perKey: raw.pointee.per_key != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.perKey { writer.varint(4, self.perKey ? 1 : 0) }
+        if self.tasksPerSecond != 0 { writer.fixed64(3, self.tasksPerSecond.bitPattern) }
+        if !self.taskQueue.isEmpty { writer.text(2, self.taskQueue) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct CreateRateResponse: WireMessage {
+    public init() {
+    }
+}
+
+extension CreateRateResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__CreateRateResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__create_rate_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.CreateRateResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__create_rate_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+    }
+}
+
 public struct SetNamespaceLimitsRequest: WireMessage {
     /// Empty: default.
     public var namespace: String
@@ -4522,12 +4659,15 @@ public struct GetWorkerLimitsResponse: WireMessage {
     public var payloadBytes: Int64
     /// A heartbeat can carry a batch of a stream: docs/internals/formats.md.
     public var takesStreams: Bool
+    /// A step can choose to pause, and a worker can give an attempt back: docs/internals/formats.md.
+    public var pausesSteps: Bool
 
-    public init(historyEvents: Int64 = 0, historyBytes: Int64 = 0, payloadBytes: Int64 = 0, takesStreams: Bool = false) {
+    public init(historyEvents: Int64 = 0, historyBytes: Int64 = 0, payloadBytes: Int64 = 0, takesStreams: Bool = false, pausesSteps: Bool = false) {
         self.historyEvents = historyEvents
         self.historyBytes = historyBytes
         self.payloadBytes = payloadBytes
         self.takesStreams = takesStreams
+        self.pausesSteps = pausesSteps
     }
 }
 
@@ -4549,11 +4689,13 @@ extension GetWorkerLimitsResponse: ProtobufMessage {
             historyEvents: raw.pointee.history_events,
             historyBytes: raw.pointee.history_bytes,
             payloadBytes: raw.pointee.payload_bytes,
-            takesStreams: raw.pointee.takes_streams != 0)
+            takesStreams: raw.pointee.takes_streams != 0,
+            pausesSteps: raw.pointee.pauses_steps != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.pausesSteps { writer.varint(5, self.pausesSteps ? 1 : 0) }
         if self.takesStreams { writer.varint(4, self.takesStreams ? 1 : 0) }
         if self.payloadBytes != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.payloadBytes)) }
         if self.historyBytes != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.historyBytes)) }
@@ -7332,6 +7474,8 @@ public enum WorkflowServicePath {
     public static let update = "/raftoral.WorkflowService/UpdateWorkflow"
     public static let delete = "/raftoral.WorkflowService/DeleteWorkflow"
     public static let setLimit = "/raftoral.WorkflowService/SetLimit"
+    public static let createLimit = "/raftoral.WorkflowService/CreateLimit"
+    public static let createRate = "/raftoral.WorkflowService/CreateRate"
     public static let listLimits = "/raftoral.WorkflowService/ListLimits"
     public static let setNamespaceLimits = "/raftoral.WorkflowService/SetNamespaceLimits"
     public static let getNamespaceUsage = "/raftoral.WorkflowService/GetNamespaceUsage"
@@ -7407,6 +7551,18 @@ extension DeleteWorkflowRequest: MethodRequest {
 extension SetLimitRequest: MethodRequest {
     package typealias Answer = SetLimitResponse
     package static var methodPath: String { WorkflowServicePath.setLimit }
+    package var requestedNamespace: String { namespace }
+}
+
+extension CreateLimitRequest: MethodRequest {
+    package typealias Answer = CreateLimitResponse
+    package static var methodPath: String { WorkflowServicePath.createLimit }
+    package var requestedNamespace: String { namespace }
+}
+
+extension CreateRateRequest: MethodRequest {
+    package typealias Answer = CreateRateResponse
+    package static var methodPath: String { WorkflowServicePath.createRate }
     package var requestedNamespace: String { namespace }
 }
 

@@ -124,7 +124,7 @@ def test_refused_callers_are_logged_and_counted(guarded):
     assert send(guarded, "POST", PUT, **bearer("shop")).status == 403
     assert send(guarded, "GET", f"{NAMESPACE}/workflows", **bearer("shop")).status == 403
     for caller in ("board", "shop"):
-        logged(guarded, "refusing a caller that lacks the role", caller=caller, method=method, neededRole="operator")
+        logged(guarded, "refusing a caller that lacks the role", caller=caller, method=method, neededRole="application")
     logged(guarded, "refusing a caller that lacks the role", caller="shop", neededRole="reader or worker")
     assert 0 < len(lines(guarded, "refusing a caller that is not known", method=method)) < 300
     assert [handled(guarded, method, code) for code in ("UNAUTHENTICATED", "PERMISSION_DENIED")] == [301, 2]

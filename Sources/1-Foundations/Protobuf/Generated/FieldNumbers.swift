@@ -206,6 +206,7 @@ public enum FailureField {
 public enum ActivityFailureField {
     @inlinable public static var scheduledEventID: UInt64 { 1 }
     @inlinable public static var activityType: UInt64 { 4 }
+    @inlinable public static var retryState: UInt64 { 6 }
 }
 
 /// Numbers of the fields of `temporal.api.failure.v1.ChildWorkflowExecutionFailureInfo`.

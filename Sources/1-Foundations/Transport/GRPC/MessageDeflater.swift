@@ -3,10 +3,13 @@ import RaftoralCZlib
 /// Compresses messages, each as one gzip member (RFC 1952). One for all calls of a server or channel.
 package final class MessageDeflater {
     private let stream: UnsafeMutablePointer<z_stream>
+    private let level: Int32
     private var isReady = false
     private var budget: TurnBudget
 
-    package init(byteCountPerTurnMax: Int) {
+    /// - Parameter level: zlib's, from 1 for the fastest to 9 for the smallest.
+    package init(byteCountPerTurnMax: Int, level: Int32 = 1) {
+        self.level = level
         budget = TurnBudget(byteCountPerTurnMax)
         stream = .allocate(capacity: 1)
         stream.initialize(to: z_stream())
@@ -39,10 +42,10 @@ package final class MessageDeflater {
 
     private func begin() -> Bool {
         if isReady { return deflateReset(stream) == Z_OK }
-        // The fastest level; 16 asks for the header and trailer of gzip.
+        // 16 asks for the header and trailer of gzip.
         isReady =
             deflateInit2_(
-                stream, 1, Z_DEFLATED, MAX_WBITS + 16, 8, Z_DEFAULT_STRATEGY, ZLIB_VERSION,
+                stream, level, Z_DEFLATED, MAX_WBITS + 16, 8, Z_DEFAULT_STRATEGY, ZLIB_VERSION,
                 Int32(MemoryLayout<z_stream>.size)) == Z_OK
         return isReady
     }

@@ -6,7 +6,7 @@ extension Execution { package var activities: ActivityPart { ActivityPart(run: s
 
 /// The activities of a run: attempts by workers, 4 timeouts, retries, heartbeats and cancellation. An attempt that is retried
 /// leaves nothing in the history. The event of the start is written with that of the end.
-/// - State: `activities`, `abandonedActivities`, `lingeringAttempts`, `activityMemory`, `failedActivities`, `failedActivitiesEventID`, `holdsRepairedActivities`.
+/// - State: `activities`, `abandonedActivities`, `lingeringAttempts`, `activityMemory`, `failedActivities`, `failedActivitiesEventID`, `holdsRepairedActivities`, `answerFingerprints`.
 package struct ActivityPart: RunPart {
     package let run: Execution
 
@@ -26,7 +26,7 @@ package struct ActivityPart: RunPart {
     var neededEventIDs: [Int64] { open.map(\.scheduledEventID) }
 
     var byteCount: Int {
-        var count = openByteCount + lingering.count * 300 + failedByteCount
+        var count = openByteCount + lingering.count * 300 + failedByteCount + run.state.answerFingerprints.count * 8
         for activity in abandoned { count += activity.byteCount }
         return run.kind == .activity ? count + run.standaloneActivity.byteCount : count
     }
@@ -148,6 +148,7 @@ package struct ActivityPart: RunPart {
             if !isBatch { $0.heartbeatDetails = heartbeat.details }
             $0.heartbeatMilliseconds = now
             $0.isInDoubt = false
+            $0.forgetReturns()
         }
         if run.kind == .activity { run.standaloneActivity.countHeartbeat(at: change.now) }
         return .heartbeat(
@@ -160,6 +161,7 @@ package struct ActivityPart: RunPart {
     ) throws(ExecutionRejection) -> ExecutionResult {
         // A failure that is reported twice must not use up the next attempt.
         let index = try attemptIndex(end.target, change.rules, mayWait: end.outcome == .completed)
+        if try takesBack(end, at: index, &change) { return .done }
         guard end.content.count <= run.limits.payloadByteCount else {
             let failure: Temporal.Failure =
                 end.outcome == .failed && change.rules.recordsDetails
@@ -245,7 +247,7 @@ package struct ActivityPart: RunPart {
         var activity = self[index]
         if activity.cancelRequestedEventID > 0 { return .cancelRequested }
         // A reset does not overrule the retry policy: an activity with one attempt still runs at most once.
-        if activity.isReset { activity.attempt = 1 }
+        if activity.isReset { activity.countFromFirstAttempt() }
         var decision = activity.nextAttempt(after: failure, now: change.now, change.rules)
         // A pause interrupts the attempt. The operator who ends the pause asks for another one, if it may have two.
         // So does a reset, and without a workflow it is that next attempt which counts as the first one.
@@ -260,8 +262,14 @@ package struct ActivityPart: RunPart {
                 decision = .after(milliseconds: 0)
             }
         }
+        if decision == .never(.maximumAttemptsReached), pausesWhenExhausted(activity, change) {
+            reached("a step pauses, because its attempts are used up")
+            activity.pause = ActivityPause(exhaustedAt: change.now, id: change.index.rawValue)
+            decision = .after(milliseconds: 0)
+        }
         guard case .after(let delay) = decision else { return decision.retryState }
-        if !beginsAnew { activity.attempt = activity.attempt.saturatingSum(1) }
+        if !beginsAnew, !activity.isExhausted { activity.attempt = activity.attempt.saturatingSum(1) }
+        activity.forgetReturns()
         if activity.clearsHeartbeat { activity.heartbeatDetails = [] }
         activity.clearsHeartbeat = false
         activity.isReset = false

@@ -17,6 +17,14 @@ enum ActivityControl {
         case .options(let request): (request.execution, request.activityID, request.requestID)
         }
     }
+
+    var endsPause: Bool {
+        switch self {
+        case .unpause: true
+        case .reset(let request): !request.keepPaused
+        case .pause, .options: false
+        }
+    }
 }
 
 /// A command that controls an activity, with or without a workflow.
@@ -77,8 +85,8 @@ extension ActivityPart {
     private func unpause(_ index: Int, _ unpause: ExecutionCommand.UnpauseActivity, _ change: inout Change) {
         guard self[index].pause != nil else { return }
         modify(index) {
-            $0.pause = nil
-            if unpause.resetsAttempts { $0.attempt = 1 }
+            $0.endPause()
+            if unpause.resetsAttempts { $0.countFromFirstAttempt() }
             if unpause.resetsHeartbeat { $0.heartbeatDetails = [] }
         }
         beginAttempt(index, within: unpause.request.jitter, &change)
@@ -95,14 +103,14 @@ extension ActivityPart {
                 $0.isReset = true
                 $0.clearsHeartbeat = request.resetHeartbeat
             } else {
-                $0.attempt = 1
+                $0.countFromFirstAttempt()
             }
         }
         beginAttempt(index, within: request.jitter, &change)
     }
 
     /// Queues the next attempt now or at a random time within `jitter`, unless one is under way or the activity is paused.
-    private func beginAttempt(_ index: Int, within jitter: Temporal.Duration?, _ change: inout Change) {
+    func beginAttempt(_ index: Int, within jitter: Temporal.Duration?, _ change: inout Change) {
         guard !self[index].isStarted, self[index].pause == nil else { return }
         var delay: Int64 = 0
         if change.rules.obeysAllFields, jitter.milliseconds > 0 {
@@ -146,6 +154,12 @@ extension ActivityPart {
         if change.rules.takesAllOptionPaths { try Validation.refuse(for: Validation.priority(asked.priority ?? [])) }
         attributes.fillTimeouts(runTimeout: timeoutMax(change.rules))
         attributes.retryPolicy = attributes.retryPolicy?.filled
+        // Tools that replace the whole policy do not know of the choice in it.
+        if change.rules.pausesSteps, attributes.retryPolicy?.onMaxAttempts == nil,
+            let choice = self[index].attributes.retryPolicy?.onMaxAttempts
+        {
+            attributes.retryPolicy?.nonRetryableErrorTypes.append(choice.errorType)
+        }
         if !change.rules.fillsAllFields, attributes.priority == [] { attributes.priority = nil }
         let addedByteCount = attributes.optionByteCount - Int(self[index].optionByteCount)
         guard run.hasRoom(for: addedByteCount, change) else {
@@ -158,7 +172,7 @@ extension ActivityPart {
             if isCounted { $0.optionByteCount = Int64(attributes.optionByteCount) }
         }
         let activity = self[index]
-        if !activity.isQueued, activity.attempt > 1, activity.backoff(change.rules) != before {
+        if !activity.isQueued, activity.countedAttempt > 1, activity.backoff(change.rules) != before {
             let due = activity.endedMilliseconds + activity.backoff(change.rules)
             modify(index) { [now = change.now] in $0.attemptMilliseconds = max(due, now) }
         }
@@ -215,7 +229,9 @@ extension ActivityPart {
 
 extension PendingActivity {
     /// The wait before the current attempt, by the retry policy. A failure may have asked for another wait.
-    fileprivate func backoff(_ rules: Rules) -> Int64 { attributes.retryPolicy?.delay(after: attempt - 1, rules) ?? 0 }
+    fileprivate func backoff(_ rules: Rules) -> Int64 {
+        attributes.retryPolicy?.delay(after: countedAttempt - 1, rules) ?? 0
+    }
 
     public var options: Temporal.ActivityOptions {
         .init(

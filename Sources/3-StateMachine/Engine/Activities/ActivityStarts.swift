@@ -101,6 +101,9 @@ extension Validation {
         if start.scheduleToCloseTimeout.milliseconds == 0, start.startToCloseTimeout.milliseconds == 0 {
             return "a valid StartToCloseTimeout or ScheduleToCloseTimeout must be set on the activity"
         }
+        if start.retryPolicy?.onMaxAttempts == .pause {
+            return "a standalone activity cannot pause when its attempts are used up: give it unlimited attempts"
+        }
         if case .unrecognized = start.idReusePolicy { return "id_reuse_policy has an unknown value" }
         if case .unrecognized = start.idConflictPolicy { return "id_conflict_policy has an unknown value" }
         return priority(start.priority) ?? payload(start.input.count, within: limits) ?? callbacks(

@@ -90,7 +90,9 @@ extension ActivityPart {
         if activity.isWaiting { run.activityMemory.withdrawn.append(activity.scheduledEventID) }
     }
 
-    func takeBack(_ token: TaskToken, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+    func takeBack(_ token: TaskToken, after waitMilliseconds: Int64 = 0, _ change: inout Change)
+        throws(ExecutionRejection) -> ExecutionResult
+    {
         let index = try attemptIndex(ActivityTarget(token: token), change.rules)
         run.slot.free(self[index].slot)
         modify(index) { ($0.startedIndex, $0.slot, $0.isInDoubt) = (0, nil, false) }
@@ -106,6 +108,13 @@ extension ActivityPart {
         if self[index].pause != nil, change.rules.pausesReturnedAttempts {
             reached("a returned activity has been paused meanwhile")
             modify(index) { $0.isQueued = false }
+            return .done
+        }
+        guard waitMilliseconds == 0 else {
+            modify(index) { [now = change.now] in
+                $0.isQueued = false
+                $0.attemptMilliseconds = now + waitMilliseconds
+            }
             return .done
         }
         announce(token.scheduledEventID, &change)

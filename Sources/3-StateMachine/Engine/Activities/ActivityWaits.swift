@@ -2,11 +2,18 @@ import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 extension ActivityPart {
-    /// The run waits for the first activity that fails; else for the one that has waited longest for a worker; else for any.
+    /// The run waits for the first activity that needs an answer; else for the first that fails; else for the one that has waited
+    /// longest for a worker; else for any.
     var wait: Wait? {
+        if let paused = open.first(where: \.isExhausted) {
+            // A job can answer the others, so they must show.
+            let shown = open.first { $0.isExhausted && !$0.isSingleAttempt } ?? paused
+            return shown.wait(shown.isSingleAttempt ? .stepInDoubt : .stepPaused, .init(reading: shown.lastFailure))
+        }
         var chosen: PendingActivity?
         for activity in run.activityMemory.open {
-            if activity.attempt >= 3, activity.pause == nil {
+            if activity.isReturnedRepeatedly, activity.pause == nil { return activity.waitForBeginning }
+            if activity.countedAttempt >= 3, activity.pause == nil {
                 let failure = Temporal.Failure(reading: activity.lastFailure)
                 if failure?.isBenign != true { return activity.wait(.activityFails, failure) }
             }
@@ -21,6 +28,13 @@ extension ActivityPart {
 extension PendingActivity {
     fileprivate var urgency: (Int, Int64) { (isWaiting ? 0 : pause == nil ? 1 : 2, attemptMilliseconds) }
 
+    fileprivate var waitForBeginning: Wait {
+        var wait = wait(.activityFails)
+        wait.cause = Wait.notBegun
+        wait.message = returnMessage
+        return wait
+    }
+
     fileprivate func wait(_ kind: Wait.Kind, _ failure: Temporal.Failure? = nil) -> Wait {
         var wait = Wait(
             kind: kind, queue: attributes.taskQueue.name,
@@ -29,7 +43,7 @@ extension PendingActivity {
             untilMilliseconds: isQueued || pause != nil ? 0 : attemptMilliseconds, name: attributes.activityType.name,
             activityID: attributes.activityID, attempt: attempt)
         if kind == .lost { wait.cause = Wait.result }
-        guard kind == .activityFails else { return wait }
+        guard kind == .activityFails || kind == .stepPaused || kind == .stepInDoubt else { return wait }
         wait.failingActivity = wait.name
         wait.message = failure?.message.shortened(to: Trouble.messageByteCountMax) ?? ""
         wait.cause = Wait.cause(ofType: failure?.typeName.shortened(to: Trouble.nameByteCountMax) ?? "", wait.message)

@@ -52,15 +52,17 @@ extension ActivityPart {
         return result
     }
 
-    /// Throws what one of the controls would throw, and changes nothing. An open activity can refuse only new options.
+    /// Throws what one of the controls would throw, and changes nothing. An open activity can refuse only new options, and a
+    /// repetition of its single attempt.
     fileprivate func rehearse(_ controls: [ActivityControl], _ change: Change) throws(ExecutionRejection) {
         let before = run.activityMemory
         defer { run.activityMemory = before }
         var unused = change
-        for control in controls {
-            guard case .options = control, answer(toRepeated: control, change.rules) == nil,
-                open.index(of: control.names.activityID, change.rules) != nil
-            else { continue }
+        for control in controls where answer(toRepeated: control, change.rules) == nil {
+            try requireNoRepetition(by: control, change.rules)
+            guard case .options = control, open.index(of: control.names.activityID, change.rules) != nil else {
+                continue
+            }
             _ = try apply(control, &unused)
         }
     }

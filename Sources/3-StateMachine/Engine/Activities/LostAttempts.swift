@@ -40,7 +40,7 @@ package struct Rewinds {
 }
 
 extension PendingActivity {
-    package var isLastAttempt: Bool { (1...max(1, attempt)).contains(attributes.retryPolicy?.maximumAttempts ?? 0) }
+    package var isLastAttempt: Bool { (1...countedAttempt).contains(attributes.retryPolicy?.maximumAttempts ?? 0) }
     package func needsDoubt(before index: LogIndex) -> Bool { isStarted && startedIndex < index && !isInDoubt }
 }
 

@@ -24,7 +24,7 @@ extension PendingActivity {
     public var isWaiting: Bool { phase == .queued && pause == nil }
 
     /// When the whole activity times out; 0: never.
-    var closeDeadlineMilliseconds: Int64 {
+    package var closeDeadlineMilliseconds: Int64 {
         let timeout = attributes.scheduleToCloseTimeout.milliseconds
         return timeout == 0 ? 0 : scheduledMilliseconds + timeout
     }
@@ -86,7 +86,9 @@ extension PendingActivity: Pending {
     public var id: String { attributes.activityID }
     public var eventID: Int64 { scheduledEventID }
     public var dueMilliseconds: Int64? { nextDeadline?.milliseconds }
-    public var byteCount: Int { 400 + lastFailure.count + heartbeatDetails.count + Int(optionByteCount) }
+    public var byteCount: Int {
+        400 + lastFailure.count + heartbeatDetails.count + returnMessage.utf8.count + Int(optionByteCount)
+    }
 }
 
 extension ActivityPart {

@@ -12,16 +12,19 @@ package struct Wait: Sendable {
         case messageLimit = 150
         case held = 180
         case otherShard = 400, lost
+        case stepPaused = 500, stepInDoubt
 
         /// Whether runs that wait for this are stuck, or become so with time.
         package var mayBeStuck: Bool {
             rawValue <= Self.activityFails.rawValue || self == .queuedOperation || self == .operationFails
                 || self == .messageLimit || self == .held || self == .otherShard || self == .lost
+                || self == .stepPaused || self == .stepInDoubt
         }
     }
 
     package static let nonDeterminism = "non-determinism"
     package static let unknownType = "unknown type"
+    package static let notBegun = "not begun"
     package static let timeout = "timeout"
     package static let codec = "codec"
     package static let runningLimit = "running workflows"
@@ -32,7 +35,7 @@ package struct Wait: Sendable {
     // Runs with the same values of these, and of the same type, are counted together.
     package var kind: Kind
     package var queue: String
-    /// The activity that fails, or the Nexus endpoint that fails or has not answered.
+    /// The activity that fails or needs an answer, or the Nexus endpoint that fails or has not answered.
     package var failingActivity = ""
     /// One of the constants, the type of the failure, or the version to which the run is pinned. Empty: it is not known.
     package var cause = ""

@@ -94,6 +94,7 @@ extension ExecutionCommand {
         case .endDoubting(let command): type(of: command).requiredLevel
         case .decideAttempt(let command): type(of: command).requiredLevel
         case .setGate(let command): type(of: command).requiredLevel
+        case .answerStep(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -185,6 +186,7 @@ extension ExecutionCommand {
         case .endDoubting(let command): command.runTarget
         case .decideAttempt(let command): command.runTarget
         case .setGate(let command): command.runTarget
+        case .answerStep(let command): command.runTarget
         }
     }
     var needsNamespace: Bool {
@@ -276,6 +278,7 @@ extension ExecutionCommand {
         case .endDoubting(let command): command.needsNamespace
         case .decideAttempt(let command): command.needsNamespace
         case .setGate(let command): command.needsNamespace
+        case .answerStep(let command): command.needsNamespace
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -367,6 +370,7 @@ extension ExecutionCommand {
         case .endDoubting(let command): command.receivers(from: run)
         case .decideAttempt(let command): command.receivers(from: run)
         case .setGate(let command): command.receivers(from: run)
+        case .answerStep(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -458,6 +462,7 @@ extension ExecutionCommand {
         case .endDoubting(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .decideAttempt(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .setGate(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .answerStep(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -549,6 +554,7 @@ extension ExecutionCommand {
         case .endDoubting(let command): command.expectedTasks
         case .decideAttempt(let command): command.expectedTasks
         case .setGate(let command): command.expectedTasks
+        case .answerStep(let command): command.expectedTasks
         }
     }
     package var traits: CommandTraits {
@@ -640,6 +646,7 @@ extension ExecutionCommand {
         case .endDoubting(let command): command.traits
         case .decideAttempt(let command): command.traits
         case .setGate(let command): command.traits
+        case .answerStep(let command): command.traits
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -731,6 +738,7 @@ extension ExecutionCommand {
         case .endDoubting(let command): try command.apply(in: engine, &change)
         case .decideAttempt(let command): try command.apply(in: engine, &change)
         case .setGate(let command): try command.apply(in: engine, &change)
+        case .answerStep(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil, followsTimeGap: Bool = false) -> Self {
@@ -901,8 +909,8 @@ extension ExecutionCommand {
     @inlinable package static func runOptions(request: Temporal.UpdateWorkflowExecutionOptionsRequest, firstRunID: String = "") -> Self {
         .runOptions(.init(request: request, firstRunID: firstRunID))
     }
-    @inlinable package static func configureQueue(kind: QueueKind = .workflow, request: Temporal.UpdateTaskQueueConfigRequest, keyLimit: Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate? = nil, attribute: String = "") -> Self {
-        .configureQueue(.init(kind: kind, request: request, keyLimit: keyLimit, attribute: attribute))
+    @inlinable package static func configureQueue(kind: QueueKind = .workflow, request: Temporal.UpdateTaskQueueConfigRequest, keyLimit: Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate? = nil, attribute: String = "", onlyCreates: Bool = false) -> Self {
+        .configureQueue(.init(kind: kind, request: request, keyLimit: keyLimit, attribute: attribute, onlyCreates: onlyCreates))
     }
     @inlinable package static func admit(run: LogIndex = 0, onlyCounts: Bool = false) -> Self {
         .admit(.init(run: run, onlyCounts: onlyCounts))
@@ -993,5 +1001,8 @@ extension ExecutionCommand {
     }
     @inlinable package static func setGate(gate: Gate? = nil) -> Self {
         .setGate(.init(gate: gate))
+    }
+    @inlinable package static func answerStep(execution: Temporal.WorkflowExecution? = nil, activityID: String = "", pauseID: UInt64 = 0, answer: StepAnswer = .unspecified, result: [UInt8] = [], identity: String = "") -> Self {
+        .answerStep(.init(execution: execution, activityID: activityID, pauseID: pauseID, answer: answer, result: result, identity: identity))
     }
 }

@@ -76,6 +76,7 @@ private struct ArrivingRun {
     /// Adds what only this cluster knows.
     mutating func prepare(_ stage: RunStage, _ description: [UInt8], _ change: borrowing Change) {
         state.namespace = engine.scope.number
+        if !change.rules.pausesSteps { state.makeOrdinaryPauses() }
         state.limitsBox = engine.scope.runLimits.map { .limits($0) }
         if isRunning {
             state.transfer = RunTransfer(

@@ -34,6 +34,14 @@ extension QueueSettings {
         return kind != .admission && notes.contains { $0?.reason.isEmpty == false }
     }
 
+    /// Whether a limit or a rate exists that the command would change.
+    fileprivate func hasSetting(of command: ExecutionCommand.ConfigureQueue) -> Bool {
+        let request = command.request
+        return request.updateQueueRateLimit != nil && tasksPerSecond != nil
+            || request.updateFairnessKeyRateLimitDefault != nil && tasksPerSecondPerKey != nil
+            || request.updateQueueConcurrencyLimit != nil && limit != nil || command.keyLimit != nil && keyLimit != nil
+    }
+
     fileprivate mutating func apply(_ command: ExecutionCommand.ConfigureQueue, at milliseconds: Int64) {
         let request = command.request
         func metadata(_ reason: String) -> Temporal.ConfigMetadata {
@@ -91,6 +99,7 @@ extension ExecutionCommand.ConfigureQueue: RulesLevelCommand, RunlessCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let name = request.taskQueue
         let old = engine.scope.settings(kind, name) ?? QueueSettings(kind: kind, name: name, config: .init())
+        if onlyCreates, change.rules.createsMissingLimits, old.hasSetting(of: self) { return .done }
         var new = old
         new.apply(self, at: change.now)
         engine.scope.renewEdition(of: &new, after: old, change)

@@ -14,6 +14,7 @@ public struct Rules: Equatable, Sendable {
     /// Only the files of this folder use these. Release 0.5.0 has level 9, so a new rule needs level 10.
     var isLevel8: Bool { level >= Version.correctionsLevel }
     var isLevel9: Bool { level >= Version.guaranteesLevel }
+    var isLevel10: Bool { level >= Version.applicationsLevel }
 
     /// The level of a command that the engine applies at every level.
     static let anyLevel: UInt32 = 0

@@ -73,6 +73,6 @@ extension Temporal.RetryPolicy {
 extension PendingActivity {
     func nextAttempt(after failure: [UInt8], now: Int64, _ rules: Rules) -> RetryDecision {
         guard let policy = attributes.retryPolicy else { return .never(.retryPolicyNotSet) }
-        return policy.nextAttempt(after: attempt, failure, now: now, end: closeDeadlineMilliseconds, rules)
+        return policy.nextAttempt(after: countedAttempt, failure, now: now, end: closeDeadlineMilliseconds, rules)
     }
 }

@@ -133,6 +133,10 @@ extension BatchOperation {
             }
         case .unpauseActivitiesOperation(let asked):
             let type: String? = if case .type(let type) = asked.activity { type } else { nil }
+            if let variant = job.variant, variant.answer != .unspecified {
+                (commands, step.problem) = variant.answers(to: run, runID: runID, named: type, by: identity)
+                break
+            }
             commands = activities(type) {
                 .unpauseActivity(
                     request: .init(workflowID: id, activityID: $0, runID: runID, jitter: asked.jitter),

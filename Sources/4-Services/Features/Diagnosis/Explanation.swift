@@ -51,7 +51,8 @@ struct Explanation {
             case .held, .otherShard, .lost: [cause]
             case .limit: [group.kind == .admission ? type : queue, cause]
             case .workflowTaskFails, .messageLimit: [type, cause]
-            case .activityFails, .operationFails: [(WaitColumn.activity.rawValue, group.activity), cause]
+            case .activityFails, .operationFails, .stepPaused, .stepInDoubt:
+                [(WaitColumn.activity.rawValue, group.activity), cause]
             case .noHandler: [(WaitColumn.activity.rawValue, group.activity)]
             default: []
             }
@@ -120,7 +121,11 @@ struct Explanation {
             case Wait.timeout: return "The workflow task of \(type) keeps timing out\(failure())"
             default: return "The \(isSwift ? "code" : "workflow task") of \(type) keeps failing\(failure(group.cause))"
             }
+        case .stepPaused: return "Step \(name) has used up its attempts, and is paused\(failure(group.cause))"
+        case .stepInDoubt:
+            return "Step \(name) is paused, and its single attempt may have acted\(failure(group.cause))"
         case .activityFails:
+            if group.cause == Wait.notBegun { return "Workers cannot begin step \(name)\(failure())" }
             if group.cause == Wait.unknownType { return "Unknown activity type \(name)\(failure())" }
             return "\(isSwift ? "Step" : "Activity") \(name) keeps failing\(failure(group.cause))"
         case .backlog:
@@ -176,6 +181,12 @@ struct Explanation {
                 : "If the name is a mistake, correct it and start these \(isStandalone ? "activities" : "workflows") again. "
                     + start
         case .workflowTaskFails: return remedyForCode
+        case .stepPaused:
+            return "Fix what the step depends on, and retry it. Or complete it with a result, or fail it."
+        case .stepInDoubt:
+            return "Find out whether each has acted. If so, complete it with its result. If not, retry it or fail it."
+        case .activityFails where group.cause == Wait.notBegun:
+            return "Deploy the code that these runs need, or roll back. No attempt is used up meanwhile."
         case .activityFails where isSwift: return "Fix what the step depends on. It is retried automatically."
         case .activityFails:
             return group.cause == Wait.unknownType

@@ -14,7 +14,8 @@ struct QueueName: Hashable, Sendable {
     }
 
     init(_ group: WaitGroup) {
-        let isForActivities = [.queuedActivity, .activityFails, .activity, .paused].contains(group.kind)
+        let isForActivities = [.queuedActivity, .activityFails, .activity, .paused, .stepPaused, .stepInDoubt].contains(
+            group.kind)
         self.init(group.namespace, group.queue, isForActivities: isForActivities)
     }
 }

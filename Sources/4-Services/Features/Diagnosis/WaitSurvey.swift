@@ -176,7 +176,7 @@ extension WaitGroup {
 extension WaitReason {
     static let stuck: [WaitReason] = [
         .noWorker, .workflowTaskFails, .activityFails, .backlog, .limit, .operationFails, .noHandler, .messageLimit,
-        .held, .otherShard, .lost,
+        .held, .otherShard, .lost, .stepPaused, .stepInDoubt,
     ]
     static let all =
         stuck + [.queued, .workflowTask, .activity, .paused, .child, .timer, .delayedStart, .signal]
@@ -201,6 +201,8 @@ extension WaitReason {
             case .signal: .signal
             case .held: .held
             case .lost: .lost
+            case .stepPaused: .stepPaused
+            case .stepInDoubt: .stepInDoubt
             case .messageLimit: .messageLimit
             }
     }

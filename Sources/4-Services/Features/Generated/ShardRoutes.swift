@@ -104,5 +104,7 @@ extension Shards {
         locate(Temporal.UpdateActivityOptionsRequest.self) { $0.execution?.workflowID }
         locate(Temporal.UpdateWorkflowExecutionOptionsRequest.self) { $0.workflowExecution?.workflowID }
         locate(Temporal.DeleteWorkflowExecutionRequest.self) { $0.workflowExecution?.workflowID }
+        locate(GetPausedStepsRequest.self) { $0.workflowID }
+        locate(AnswerStepRequest.self) { $0.workflowID }
     }
 }

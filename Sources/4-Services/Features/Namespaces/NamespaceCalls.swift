@@ -28,7 +28,9 @@ package struct NamespaceCalls: FeatureCalls {
         return stores
     }
     private var rules: NamespaceRules {
-        NamespaceRules(retentionMillisecondsMin: Int64(node.limits.workflow.retentionMillisecondsMin))
+        NamespaceRules(
+            retentionMillisecondsMin: Int64(node.limits.workflow.retentionMillisecondsMin),
+            pausesSteps: workflows.engine.rules.pausesSteps)
     }
 
     package static func start(in workflows: Workflows, _ router: Router) {

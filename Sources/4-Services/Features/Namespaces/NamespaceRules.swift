@@ -12,6 +12,8 @@ struct NamespaceRules {
     static let foreverMilliseconds: Int64 = 876_000 * 3_600_000
 
     let retentionMillisecondsMin: Int64
+    /// The protocol level of the cluster lets steps pause.
+    let pausesSteps: Bool
 
     /// Nil: the runs stay.
     static func milliseconds(_ retention: Temporal.Duration?) -> Int64? {
@@ -24,6 +26,7 @@ struct NamespaceRules {
         Self.problem(name: request.namespace) ?? problem(retention: request.workflowExecutionRetentionPeriod)
             ?? Self.problem(archival: request.historyArchivalState, request.visibilityArchivalState)
             ?? Self.problem(clusters: request.clusters, active: request.activeClusterName)
+            ?? problem(data: request.data)
     }
 
     func problem(_ request: Temporal.UpdateNamespaceRequest, _ present: NamespaceRecord) -> String? {
@@ -52,6 +55,15 @@ struct NamespaceRules {
         }
         return Self.problem(archival: config.historyArchivalState, config.visibilityArchivalState)
             ?? Self.problem(clusters: replication.clusters, active: replication.activeClusterName)
+            ?? problem(data: request.updateInfo?.data ?? [:])
+    }
+
+    private func problem(data: [String: String]) -> String? {
+        guard let word = data[namespaceOnMaxAttemptsKey] else { return nil }
+        guard let choice = OnMaxAttempts(rawValue: word) else {
+            return "\(namespaceOnMaxAttemptsKey) is '\(word.prefix(40))': give pause or fail"
+        }
+        return choice == .fail || pausesSteps ? nil : "steps can pause once all nodes run 0.6.0: finish the upgrade"
     }
 
     /// Access files write `ROLE:NAMESPACE@Service` between spaces, and comments after `#`.

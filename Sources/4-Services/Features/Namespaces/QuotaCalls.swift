@@ -26,7 +26,8 @@ struct QuotaCalls {
         call.respond(
             GetWorkerLimitsResponse(
                 historyEvents: limits.eventCount, historyBytes: limits.historyByteCount,
-                payloadBytes: limits.payloadByteCount, takesStreams: workflows.engine.rules.hasStreams))
+                payloadBytes: limits.payloadByteCount, takesStreams: workflows.engine.rules.hasStreams,
+                pausesSteps: workflows.engine.rules.pausesSteps))
     }
 
     func getUsage(_ call: any ServiceCall, _ request: GetNamespaceUsageRequest) {

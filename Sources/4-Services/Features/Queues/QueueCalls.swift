@@ -19,6 +19,8 @@ package struct QueueCalls: FeatureCalls {
         router.serve(calls.updateTaskQueueConfig)
         router.serve(calls.listTaskQueuePartitions)
         router.serve(calls.setLimit)
+        router.serve(calls.createLimit)
+        router.serve(calls.createRate)
         router.serve(calls.listLimits)
         workflows.add(RunCounter(workflows))
     }
@@ -88,16 +90,26 @@ package struct QueueCalls: FeatureCalls {
     }
 
     func setLimit(_ call: any ServiceCall, _ request: SetLimitRequest) {
-        let limit = request.limit
-        guard call.accept(unless: limit.problem) else { return }
-        let update = Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate(
-            concurrencyLimit: request.removes ? nil : .init(concurrentTasks: Int32(clamping: limit.count)))
-        let isPerKey = limit.perKey || !limit.attribute.isEmpty
-        let command = ExecutionCommand.ConfigureQueue(
-            kind: limit.type.isEmpty ? .activity : .admission,
-            request: .init(
-                taskQueue: limit.type + limit.taskQueue, updateQueueConcurrencyLimit: isPerKey ? nil : update),
-            keyLimit: isPerKey ? update : nil, attribute: limit.attribute)
+        guard call.accept(unless: request.limit.problem) else { return }
+        let command = request.limit.command(removes: request.removes)
+        workflows.changeSettings(.configureQueue(command), in: request.namespaceName, for: call)
+    }
+
+    func createLimit(_ call: any ServiceCall, _ request: CreateLimitRequest) {
+        guard call.accept(unless: request.limit.problem) else { return }
+        var command = request.limit.command(removes: false)
+        command.onlyCreates = true
+        workflows.changeSettings(.configureQueue(command), in: request.namespaceName, for: call)
+    }
+
+    func createRate(_ call: any ServiceCall, _ request: CreateRateRequest) {
+        let rate = Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate(
+            rateLimit: .init(requestsPerSecond: Float(request.tasksPerSecond)))
+        let update = Temporal.UpdateTaskQueueConfigRequest(
+            taskQueue: request.taskQueue, taskQueueType: .activity, updateQueueRateLimit: request.perKey ? nil : rate,
+            updateFairnessKeyRateLimitDefault: request.perKey ? rate : nil)
+        guard call.accept(unless: Validation.queue(request.taskQueue) ?? update.problem) else { return }
+        let command = ExecutionCommand.ConfigureQueue(kind: .activity, request: update, onlyCreates: true)
         workflows.changeSettings(.configureQueue(command), in: request.namespaceName, for: call)
     }
 
@@ -143,6 +155,16 @@ extension Namespace {
 }
 
 extension RunningLimit {
+    fileprivate func command(removes: Bool) -> ExecutionCommand.ConfigureQueue {
+        let update = Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate(
+            concurrencyLimit: removes ? nil : .init(concurrentTasks: Int32(clamping: count)))
+        let isPerKey = perKey || !attribute.isEmpty
+        return ExecutionCommand.ConfigureQueue(
+            kind: type.isEmpty ? .activity : .admission,
+            request: .init(taskQueue: type + taskQueue, updateQueueConcurrencyLimit: isPerKey ? nil : update),
+            keyLimit: isPerKey ? update : nil, attribute: attribute)
+    }
+
     fileprivate var problem: String? {
         if type.isEmpty == taskQueue.isEmpty { return "a limit needs either a workflow type or a task queue" }
         if !attribute.isEmpty, type.isEmpty {

@@ -15,6 +15,8 @@ struct FailureChain {
     /// The type and the message of what the step has raised, or else of the outermost failure.
     private(set) var cause = ""
     private(set) var message = ""
+    /// The outermost step is an activity whose last attempt has failed.
+    private(set) var hasUsedUpAttempts = false
     private var messages: [String] = []
     /// A codec has replaced each message by the same placeholder.
     private var isEncoded = false
@@ -26,8 +28,13 @@ struct FailureChain {
             messages.append(text)
             isEncoded = isEncoded || !failure.encodedAttributes.isEmpty
             if wantsCause { (cause, message) = (failure.typeName.shortened(to: 100), text) }
-            let named = Self.step(of: failure, NumberedFields(rest[...]))
-            if step == nil { step = named }
+            let fields = NumberedFields(rest[...])
+            let named = Self.step(of: failure, fields)
+            if step == nil {
+                step = named
+                let state = fields.parts(FailureField.activityFailureInfo).last?.number(ActivityFailureField.retryState)
+                hasUsedUpAttempts = state == UInt64(Temporal.RetryState.maximumAttemptsReached.rawValue)
+            }
             (rest, wantsCause) = (failure.cause, named != nil)
         }
     }

@@ -114,6 +114,7 @@ private struct RunEnding {
             if state.function != nil { failure.step = failure.failureMessage.text(after: "step \"", upTo: "\"") ?? "" }
             guard let step = chain.step else { break }
             failure.step = step.name.shortened(to: 100)
+            failure.hasUsedUpAttempts = chain.hasUsedUpAttempts
             title =
                 "\(step.kind.rawValue.prefix(1).uppercased())\(step.kind.rawValue.dropFirst()) \(failure.step) failed"
         case .workflowExecutionTimedOutEventAttributes(let end):

@@ -14,7 +14,12 @@ extension BatchCommand {
         case unpauseActivities = "unpause-activities"
         case resetActivities = "reset-activities"
         case updateActivities = "update-activities"
+        case retrySteps = "retry-steps"
+        case completeSteps = "complete-steps"
+        case failSteps = "fail-steps"
 
+        /// What the job answers to paused steps.
+        var answer: String? { [.retrySteps: "retry", .completeSteps: "complete", .failSteps: "fail"][self] }
         var isRepair: Bool { self == .repair || self == .retry || self == .reset }
     }
 
@@ -22,7 +27,8 @@ extension BatchCommand {
         static let info = CommandInfo(
             name: "start", summary: "Start a batch job.",
             details: """
-                'repair', also called 'retry' and 'reset', continues each run from its own failed step. Examples:
+                'repair', also called 'retry' and 'reset', continues each run from its own failed step.
+                'retry-steps', 'complete-steps' and 'fail-steps' answer the paused steps of running workflows. Examples:
                   raftoral batch start repair -q "ExecutionStatus = 'Failed'" --dry-run
                   raftoral batch start cancel -q "WorkflowType = 'Import'" --reason old --yes
                 """)
@@ -44,10 +50,14 @@ extension BatchCommand {
         @Option(help: "The name of the signal.") var signal: String = ""
         @Include var arguments: InputOptions
         @Flag(help: "Terminate, cancel or delete standalone activities instead of workflows.") var activities = false
-        @Option(help: "For the actions on activities: only those of this type.") var activityType: String?
+        @Option(help: "For the actions on activities and steps: only those of this type or name.") var activityType:
+            String?
         @Flag(help: "For reset-activities: do not resume paused activities.") var keepPaused = false
         @Flag(help: "For update-activities: restore the original options.") var restoreOptions = false
+        @Flag(help: "For the actions on steps: also single attempts, whose work may then be done twice.")
+        var evenIfActed = false
         @Include var scope: NamespaceOption
+        @Include(title: "Options for complete-steps") var result: StepResultOptions
         @Include(title: "Options for repair") var repair: RepairFlags
         @Include(title: "Options for update-activities") var settings: ActivitySettings
         @Include var options: ClientOptions
@@ -65,7 +75,13 @@ extension BatchCommand {
             try allow("--keep-paused", keepPaused, for: .resetActivities)
             try allow(
                 "--activity-type", activityType != nil, for: .pauseActivities, .unpauseActivities, .resetActivities,
-                .updateActivities)
+                .updateActivities, .retrySteps, .completeSteps, .failSteps)
+            try allow("--even-if-acted", evenIfActed, for: .retrySteps, .completeSteps, .failSteps)
+            try allow("--result", result.isGiven, for: .completeSteps)
+            if action == .completeSteps {
+                try result.require()
+                if activityType == nil { throw UsageError("A result fits one kind of step: give --activity-type.") }
+            }
             try allow(
                 "activity options such as --task-queue", settings.mask != nil || restoreOptions, for: .updateActivities)
             if action == .updateActivities { try settings.validateChange(restores: restoreOptions) }
@@ -88,6 +104,15 @@ extension BatchCommand {
                         namespace: scope.name, visibilityQuery: query + binding, jobID: job, reason: reason,
                         executions: id.map { .init(workflowID: $0) }, maxOperationsPerSecond: rate ?? 0,
                         operation: operation))
+            } else if let answer = action.answer {
+                let filter = try await filter(client)
+                try await showSkippedSteps(matching: filter, client)
+                try await client.start(
+                    job: job,
+                    StartBatchAnswerRequest(
+                        namespace: scope.name, query: filter + binding, activityType: activityType ?? "",
+                        answer: answer, result: try result.payload(), evenIfActed: evenIfActed, jobID: job,
+                        reason: reason, identity: "raftoral", runsPerSecond: Double(rate ?? 0)))
             } else if action.isRepair {
                 let plan = try await planRepair(client)
                 if options.output == .table { plan.lines.forEach(Console.show) }
@@ -117,6 +142,7 @@ extension BatchCommand {
         }
 
         private func preview(_ client: ClusterClient) async throws(ClientFailure) {
+            if action.answer != nil { try await showSkippedSteps(matching: try await filter(client), client) }
             let count: Int64
             let runs = try await selectRuns(client)
             let code: String? = runs.flatMap { $0.count == 0 || $0.digest.isEmpty ? nil : $0.digest }
@@ -147,6 +173,18 @@ extension BatchCommand {
                 throw hint.map(failure.adding) ?? failure
             }
             if options.output == .table { [sentence, hint].compactMap { $0 }.forEach(Console.out) }
+        }
+
+        private func showSkippedSteps(matching filter: String, _ client: ClusterClient) async throws(ClientFailure) {
+            guard !evenIfActed else { return }
+            let found = try await client.pausedSteps(
+                matching: filter, reasons: "'StepInDoubt'", runCountMax: 20, in: scope.name)
+            let skipped = found.steps.filter { $0.isSingleAttempt && activityType?.isExactly($0.name) ?? true }
+            guard !skipped.isEmpty else { return }
+            Console.error(
+                "! The job skips single attempts, because they may have acted. Answer each by 'raftoral step':")
+            for step in skipped { Console.error("  \(step.stepID) of \(step.workflowID)".escapingControls()) }
+            if found.isCut { Console.error("  and more, which 'raftoral step list' shows") }
         }
 
         private func planRepair(_ client: ClusterClient) async throws(ClientFailure) -> BatchPlanView {
@@ -180,7 +218,7 @@ extension BatchCommand {
             case .delete: return .deletionOperation(.init(identity: identity))
             case .resetToFirstTask: return .resetOperation(.init(resetType: .firstWorkflowTask, identity: identity))
             case .resetToLastTask: return .resetOperation(.init(resetType: .lastWorkflowTask, identity: identity))
-            case .repair, .retry, .reset, .pauseActivities: return nil
+            case .repair, .retry, .reset, .pauseActivities, .retrySteps, .completeSteps, .failSteps: return nil
             case .unpauseActivities:
                 return .unpauseActivitiesOperation(
                     .init(identity: identity, activity: type.isEmpty ? .matchAll(true) : .type(type)))

@@ -5,6 +5,8 @@ import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
+extension OnMaxAttempts: Choice {}
+
 /// `raftoral namespace …`, by the calls of Temporal's API. Quotas and usage have calls of their own.
 package struct NamespaceCommand: NamedCommand {
     package static let info = CommandInfo(
@@ -28,6 +30,8 @@ package struct NamespaceCommand: NamedCommand {
                 "Export ended workflows to cold storage before retention deletes them: on, off, or a --cold-storage of the nodes.",
                 valueName: "location"))
         var export: String?
+        @Option(help: "What becomes of a step that has used up its attempts, unless it or its app has chosen.")
+        var onMaxAttempts: OnMaxAttempts?
 
         var archival: Temporal.ArchivalState { export.map { $0 == "off" ? .disabled : .enabled } ?? .unspecified }
         var archivalURI: String { export == "on" || export == "off" ? "" : export ?? "" }
@@ -42,7 +46,7 @@ package struct NamespaceCommand: NamedCommand {
 
         var pairs: [String: String] {
             let pairs = data.map { (String($0.prefix { $0 != "=" }), String($0.drop { $0 != "=" }.dropFirst())) }
-            return Dictionary(pairs) { $1 }
+            return Dictionary(pairs + (onMaxAttempts.map { [(namespaceOnMaxAttemptsKey, $0.rawValue)] } ?? [])) { $1 }
         }
     }
 
@@ -144,7 +148,7 @@ package struct NamespaceCommand: NamedCommand {
         @Flag("--yes -y", help: "Neither ask nor warn before a shorter retention deletes runs.") var yes = false
 
         private var changesDetails: Bool {
-            retention != nil || !details.description.isEmpty || !details.email.isEmpty || !details.data.isEmpty
+            retention != nil || !details.description.isEmpty || !details.email.isEmpty || !details.pairs.isEmpty
                 || details.export != nil
         }
 

@@ -34,6 +34,7 @@ extension WorkflowCommands {
             if summary.status.isEnded { showOutcome(answer, failure) }
             if let failure, !failure.query.isEmpty, failure.resetRunID.isEmpty {
                 Console.show("  → \(await advice(onFailureOf: run, client))")
+                for line in failure.adviceToPause(in: target.scope.name) { Console.show("  → \(line)") }
             }
             section(CallView.header, calls.map(\.row))
             if summary.isSwift { return showSteps(answer) }
@@ -70,6 +71,11 @@ extension WorkflowCommands {
         private func advice(_ wait: RunWait, _ run: WorkflowSummary) -> String? {
             func command(_ words: String, _ flag: String) -> String {
                 "\(shellCommand(words, in: target.scope.name))\(typedConnectionFlags()) \(flag)=\(target.id.shellQuoted)"
+            }
+            if wait.reason == .stepInDoubt { return command("step list", "--workflow") }
+            if wait.reason == .stepPaused {
+                let words = "step retry --step=\(wait.activityID.shellQuoted)\(typedConnectionFlags())"
+                return shellCommand(words, in: target.scope.name, about: target.id)
             }
             guard !run.isSwift else { return nil }
             if wait.reason == .activityFails { return "To pause it: \(command("activity pause", "--workflow"))" }

@@ -150,6 +150,7 @@ typedef struct Raftoral__Engine__CloseGroup Raftoral__Engine__CloseGroup;
 typedef struct Raftoral__Engine__DoubtAttempts Raftoral__Engine__DoubtAttempts;
 typedef struct Raftoral__Engine__EndDoubting Raftoral__Engine__EndDoubting;
 typedef struct Raftoral__Engine__DecideAttempt Raftoral__Engine__DecideAttempt;
+typedef struct Raftoral__Engine__AnswerStep Raftoral__Engine__AnswerStep;
 
 
 /* --- enums --- */
@@ -233,6 +234,13 @@ typedef enum _Raftoral__Engine__PartnerFate {
   RAFTORAL__ENGINE__PARTNER_FATE__PARTNER_FATE_GONE = 4
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__PARTNER_FATE)
 } Raftoral__Engine__PartnerFate;
+typedef enum _Raftoral__Engine__StepAnswer {
+  RAFTORAL__ENGINE__STEP_ANSWER__STEP_ANSWER_UNSPECIFIED = 0,
+  RAFTORAL__ENGINE__STEP_ANSWER__STEP_ANSWER_RETRY = 1,
+  RAFTORAL__ENGINE__STEP_ANSWER__STEP_ANSWER_COMPLETE = 2,
+  RAFTORAL__ENGINE__STEP_ANSWER__STEP_ANSWER_FAIL = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__STEP_ANSWER)
+} Raftoral__Engine__StepAnswer;
 
 /* --- messages --- */
 
@@ -324,7 +332,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DOUBT_ATTEMPTS = 403,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_DOUBTING = 404,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DECIDE_ATTEMPT = 405,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_SET_GATE = 406
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_SET_GATE = 406,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANSWER_STEP = 500
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -604,6 +613,10 @@ struct  Raftoral__Engine__ExecutionCommand
     Raftoral__Engine__EndDoubting *end_doubting;
     Raftoral__Engine__DecideAttempt *decide_attempt;
     Raftoral__Engine__SetGate *set_gate;
+    /*
+     * from protocol level 10 on
+     */
+    Raftoral__Engine__AnswerStep *answer_step;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -1225,10 +1238,14 @@ struct  Raftoral__Engine__ConfigureQueue
    * with `key_limit`
    */
   char *attribute;
+  /*
+   * from protocol level 10 on: a limit or a rate that exists stays
+   */
+  protobuf_c_boolean only_creates;
 };
 #define RAFTORAL__ENGINE__CONFIGURE_QUEUE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__configure_queue__descriptor) \
-    , RAFTORAL__ENGINE__QUEUE_KIND__QUEUE_KIND_WORKFLOW, NULL, NULL, (char *)protobuf_c_empty_string }
+    , RAFTORAL__ENGINE__QUEUE_KIND__QUEUE_KIND_WORKFLOW, NULL, NULL, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -1573,10 +1590,19 @@ struct  Raftoral__Engine__BatchVariant
   protobuf_c_boolean decides_again;
   size_t n_steps;
   char **steps;
+  /*
+   * From protocol level 10 on.
+   */
+  /*
+   * the job gives it to the paused steps among the activities that its request would unpause
+   */
+  Raftoral__Engine__StepAnswer answer;
+  ProtobufCBinaryData result;
+  protobuf_c_boolean even_if_acted;
 };
 #define RAFTORAL__ENGINE__BATCH_VARIANT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_variant__descriptor) \
-    , 0, 0, 0, 0, 0,NULL }
+    , 0, 0, 0, 0, 0,NULL, RAFTORAL__ENGINE__STEP_ANSWER__STEP_ANSWER_UNSPECIFIED, {0,NULL}, 0 }
 
 
 /*
@@ -2807,6 +2833,11 @@ struct  Raftoral__Engine__ExecutionState
   size_t n_callbacks;
   Raftoral__Engine__PendingCallback **callbacks;
   /*
+   * from protocol level 10 on: of the last answers to its paused activities
+   */
+  size_t n_answer_fingerprints;
+  int64_t *answer_fingerprints;
+  /*
    * the last completions from other groups that its chain has taken
    */
   size_t n_taken_deliveries;
@@ -2874,7 +2905,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -3537,10 +3568,25 @@ struct  Raftoral__Engine__PendingActivity
    * the result of the started attempt may be lost
    */
   protobuf_c_boolean is_in_doubt;
+  /*
+   * From protocol level 10 on.
+   */
+  /*
+   * before its last pause. The retry policy counts from there
+   */
+  int32_t former_attempt_count;
+  /*
+   * how often in a row workers have given the attempt back
+   */
+  int32_t return_count;
+  /*
+   * why the last one has
+   */
+  char *return_message;
 };
 #define RAFTORAL__ENGINE__PENDING_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_activity__descriptor) \
-    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0 }
+    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__Engine__ActivityPause
@@ -3553,10 +3599,14 @@ struct  Raftoral__Engine__ActivityPause
    * the schedule-to-close timeout may end the activity meanwhile
    */
   protobuf_c_boolean keeps_deadline;
+  /*
+   * from protocol level 10 on; not 0: the attempts are used up, and answers name this
+   */
+  uint64_t pause_id;
 };
 #define RAFTORAL__ENGINE__ACTIVITY_PAUSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__activity_pause__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Raftoral__Engine__PendingTimer
@@ -3689,6 +3739,27 @@ struct  Raftoral__Engine__DecideAttempt
 #define RAFTORAL__ENGINE__DECIDE_ATTEMPT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__decide_attempt__descriptor) \
     , NULL, (char *)protobuf_c_empty_string, 0, 0, 0 }
+
+
+/*
+ * Ends the pause of an activity that has used up its attempts.
+ */
+struct  Raftoral__Engine__AnswerStep
+{
+  ProtobufCMessage base;
+  Temporal__Api__Common__V1__WorkflowExecution *execution;
+  char *activity_id;
+  uint64_t pause_id;
+  Raftoral__Engine__StepAnswer answer;
+  /*
+   * temporal.api.common.v1.Payloads
+   */
+  ProtobufCBinaryData result;
+  char *identity;
+};
+#define RAFTORAL__ENGINE__ANSWER_STEP__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__answer_step__descriptor) \
+    , NULL, (char *)protobuf_c_empty_string, 0, RAFTORAL__ENGINE__STEP_ANSWER__STEP_ANSWER_UNSPECIFIED, {0,NULL}, (char *)protobuf_c_empty_string }
 
 
 /* Raftoral__Engine__ExecutionCommand methods */
@@ -5859,6 +5930,25 @@ Raftoral__Engine__DecideAttempt *
 void   raftoral__engine__decide_attempt__free_unpacked
                      (Raftoral__Engine__DecideAttempt *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__AnswerStep methods */
+void   raftoral__engine__answer_step__init
+                     (Raftoral__Engine__AnswerStep         *message);
+size_t raftoral__engine__answer_step__get_packed_size
+                     (const Raftoral__Engine__AnswerStep   *message);
+size_t raftoral__engine__answer_step__pack
+                     (const Raftoral__Engine__AnswerStep   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__answer_step__pack_to_buffer
+                     (const Raftoral__Engine__AnswerStep   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__AnswerStep *
+       raftoral__engine__answer_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__answer_step__free_unpacked
+                     (Raftoral__Engine__AnswerStep *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Engine__ExecutionCommand_Closure)
@@ -6221,6 +6311,9 @@ typedef void (*Raftoral__Engine__EndDoubting_Closure)
 typedef void (*Raftoral__Engine__DecideAttempt_Closure)
                  (const Raftoral__Engine__DecideAttempt *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__AnswerStep_Closure)
+                 (const Raftoral__Engine__AnswerStep *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -6234,6 +6327,7 @@ extern const ProtobufCEnumDescriptor    raftoral__engine__stub_task__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__activity_outcome__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__message_outcome__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__partner_fate__descriptor;
+extern const ProtobufCEnumDescriptor    raftoral__engine__step_answer__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__task_token__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor;
@@ -6354,6 +6448,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__close_group__descripto
 extern const ProtobufCMessageDescriptor raftoral__engine__doubt_attempts__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__end_doubting__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__decide_attempt__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__answer_step__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -122,6 +122,14 @@ typedef enum _Raftoral__WaitReason {
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_LOST = 171,
   /*
+   * a step has used up its attempts, and waits for an operator's answer
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_STEP_PAUSED = 500,
+  /*
+   * the same for a step with a single attempt, which may have acted
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_STEP_IN_DOUBT = 501,
+  /*
    * Only of problems.
    */
   /*
@@ -519,10 +527,14 @@ struct  Raftoral__RunFailure
    * the run that a reset has made of it
    */
   char *reset_run_id;
+  /*
+   * the step could have paused instead
+   */
+  protobuf_c_boolean has_used_up_attempts;
 };
 #define RAFTORAL__RUN_FAILURE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_failure__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__GetFailuresRequest

@@ -110,6 +110,10 @@ typedef struct Raftoral__DeleteWorkflowResponse Raftoral__DeleteWorkflowResponse
 typedef struct Raftoral__RunningLimit Raftoral__RunningLimit;
 typedef struct Raftoral__SetLimitRequest Raftoral__SetLimitRequest;
 typedef struct Raftoral__SetLimitResponse Raftoral__SetLimitResponse;
+typedef struct Raftoral__CreateLimitRequest Raftoral__CreateLimitRequest;
+typedef struct Raftoral__CreateLimitResponse Raftoral__CreateLimitResponse;
+typedef struct Raftoral__CreateRateRequest Raftoral__CreateRateRequest;
+typedef struct Raftoral__CreateRateResponse Raftoral__CreateRateResponse;
 typedef struct Raftoral__SetNamespaceLimitsRequest Raftoral__SetNamespaceLimitsRequest;
 typedef struct Raftoral__SetNamespaceLimitsRequest__LimitsEntry Raftoral__SetNamespaceLimitsRequest__LimitsEntry;
 typedef struct Raftoral__SetNamespaceLimitsResponse Raftoral__SetNamespaceLimitsResponse;
@@ -2433,6 +2437,57 @@ struct  Raftoral__SetLimitResponse
      }
 
 
+struct  Raftoral__CreateLimitRequest
+{
+  ProtobufCMessage base;
+  Raftoral__RunningLimit *limit;
+  /*
+   * empty: default
+   */
+  char *namespace_;
+};
+#define RAFTORAL__CREATE_LIMIT_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__create_limit_request__descriptor) \
+    , NULL, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__CreateLimitResponse
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__CREATE_LIMIT_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__create_limit_response__descriptor) \
+     }
+
+
+struct  Raftoral__CreateRateRequest
+{
+  ProtobufCMessage base;
+  /*
+   * empty: default
+   */
+  char *namespace_;
+  char *task_queue;
+  double tasks_per_second;
+  /*
+   * the rate is for each fairness key
+   */
+  protobuf_c_boolean per_key;
+};
+#define RAFTORAL__CREATE_RATE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__create_rate_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+struct  Raftoral__CreateRateResponse
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__CREATE_RATE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__create_rate_response__descriptor) \
+     }
+
+
 struct  Raftoral__SetNamespaceLimitsRequest__LimitsEntry
 {
   ProtobufCMessage base;
@@ -2491,10 +2546,14 @@ struct  Raftoral__GetWorkerLimitsResponse
    * a heartbeat can carry a batch of a stream: docs/internals/formats.md
    */
   protobuf_c_boolean takes_streams;
+  /*
+   * a step can choose to pause, and a worker can give an attempt back: docs/internals/formats.md
+   */
+  protobuf_c_boolean pauses_steps;
 };
 #define RAFTORAL__GET_WORKER_LIMITS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_worker_limits_response__descriptor) \
-    , 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0 }
 
 
 struct  Raftoral__GetNamespaceUsageRequest
@@ -5467,6 +5526,82 @@ Raftoral__SetLimitResponse *
 void   raftoral__set_limit_response__free_unpacked
                      (Raftoral__SetLimitResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__CreateLimitRequest methods */
+void   raftoral__create_limit_request__init
+                     (Raftoral__CreateLimitRequest         *message);
+size_t raftoral__create_limit_request__get_packed_size
+                     (const Raftoral__CreateLimitRequest   *message);
+size_t raftoral__create_limit_request__pack
+                     (const Raftoral__CreateLimitRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__create_limit_request__pack_to_buffer
+                     (const Raftoral__CreateLimitRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__CreateLimitRequest *
+       raftoral__create_limit_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__create_limit_request__free_unpacked
+                     (Raftoral__CreateLimitRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__CreateLimitResponse methods */
+void   raftoral__create_limit_response__init
+                     (Raftoral__CreateLimitResponse         *message);
+size_t raftoral__create_limit_response__get_packed_size
+                     (const Raftoral__CreateLimitResponse   *message);
+size_t raftoral__create_limit_response__pack
+                     (const Raftoral__CreateLimitResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__create_limit_response__pack_to_buffer
+                     (const Raftoral__CreateLimitResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__CreateLimitResponse *
+       raftoral__create_limit_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__create_limit_response__free_unpacked
+                     (Raftoral__CreateLimitResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__CreateRateRequest methods */
+void   raftoral__create_rate_request__init
+                     (Raftoral__CreateRateRequest         *message);
+size_t raftoral__create_rate_request__get_packed_size
+                     (const Raftoral__CreateRateRequest   *message);
+size_t raftoral__create_rate_request__pack
+                     (const Raftoral__CreateRateRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__create_rate_request__pack_to_buffer
+                     (const Raftoral__CreateRateRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__CreateRateRequest *
+       raftoral__create_rate_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__create_rate_request__free_unpacked
+                     (Raftoral__CreateRateRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__CreateRateResponse methods */
+void   raftoral__create_rate_response__init
+                     (Raftoral__CreateRateResponse         *message);
+size_t raftoral__create_rate_response__get_packed_size
+                     (const Raftoral__CreateRateResponse   *message);
+size_t raftoral__create_rate_response__pack
+                     (const Raftoral__CreateRateResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__create_rate_response__pack_to_buffer
+                     (const Raftoral__CreateRateResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__CreateRateResponse *
+       raftoral__create_rate_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__create_rate_response__free_unpacked
+                     (Raftoral__CreateRateResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__SetNamespaceLimitsRequest__LimitsEntry methods */
 void   raftoral__set_namespace_limits_request__limits_entry__init
                      (Raftoral__SetNamespaceLimitsRequest__LimitsEntry         *message);
@@ -6995,6 +7130,18 @@ typedef void (*Raftoral__SetLimitRequest_Closure)
 typedef void (*Raftoral__SetLimitResponse_Closure)
                  (const Raftoral__SetLimitResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__CreateLimitRequest_Closure)
+                 (const Raftoral__CreateLimitRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__CreateLimitResponse_Closure)
+                 (const Raftoral__CreateLimitResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__CreateRateRequest_Closure)
+                 (const Raftoral__CreateRateRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__CreateRateResponse_Closure)
+                 (const Raftoral__CreateRateResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__SetNamespaceLimitsRequest__LimitsEntry_Closure)
                  (const Raftoral__SetNamespaceLimitsRequest__LimitsEntry *message,
                   void *closure_data);
@@ -7479,6 +7626,14 @@ struct Raftoral__WorkflowService_Service
                     const Raftoral__SetLimitRequest *input,
                     Raftoral__SetLimitResponse_Closure closure,
                     void *closure_data);
+  void (*create_limit)(Raftoral__WorkflowService_Service *service,
+                       const Raftoral__CreateLimitRequest *input,
+                       Raftoral__CreateLimitResponse_Closure closure,
+                       void *closure_data);
+  void (*create_rate)(Raftoral__WorkflowService_Service *service,
+                      const Raftoral__CreateRateRequest *input,
+                      Raftoral__CreateRateResponse_Closure closure,
+                      void *closure_data);
   void (*list_limits)(Raftoral__WorkflowService_Service *service,
                       const Raftoral__ListLimitsRequest *input,
                       Raftoral__ListLimitsResponse_Closure closure,
@@ -7515,6 +7670,8 @@ void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *servic
       function_prefix__ ## update_workflow,\
       function_prefix__ ## delete_workflow,\
       function_prefix__ ## set_limit,\
+      function_prefix__ ## create_limit,\
+      function_prefix__ ## create_rate,\
       function_prefix__ ## list_limits,\
       function_prefix__ ## set_namespace_limits,\
       function_prefix__ ## get_namespace_usage,\
@@ -7567,6 +7724,14 @@ void raftoral__workflow_service__set_limit(ProtobufCService *service,
                                            const Raftoral__SetLimitRequest *input,
                                            Raftoral__SetLimitResponse_Closure closure,
                                            void *closure_data);
+void raftoral__workflow_service__create_limit(ProtobufCService *service,
+                                              const Raftoral__CreateLimitRequest *input,
+                                              Raftoral__CreateLimitResponse_Closure closure,
+                                              void *closure_data);
+void raftoral__workflow_service__create_rate(ProtobufCService *service,
+                                             const Raftoral__CreateRateRequest *input,
+                                             Raftoral__CreateRateResponse_Closure closure,
+                                             void *closure_data);
 void raftoral__workflow_service__list_limits(ProtobufCService *service,
                                              const Raftoral__ListLimitsRequest *input,
                                              Raftoral__ListLimitsResponse_Closure closure,
@@ -7886,6 +8051,10 @@ extern const ProtobufCMessageDescriptor raftoral__delete_workflow_response__desc
 extern const ProtobufCMessageDescriptor raftoral__running_limit__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__set_limit_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__set_limit_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__create_limit_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__create_limit_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__create_rate_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__create_rate_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__set_namespace_limits_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__set_namespace_limits_request__limits_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__set_namespace_limits_response__descriptor;

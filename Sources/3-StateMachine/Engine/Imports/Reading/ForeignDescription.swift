@@ -57,6 +57,10 @@ struct ForeignDescription {
             (activity.isQueued, activity.isHeld) = (true, run.isPaused)
             if let info = described[UTF8Key(activity.id)] {
                 try activity.take(info)
+                if let pause = activity.pause, pause.identity == ActivityPause.exhaustionIdentity, !activity.isStarted {
+                    // Any id will do that no later pause gets, and those have the index of their entry.
+                    activity.pause = ActivityPause(exhaustedAt: pause.milliseconds, id: 1)
+                }
             } else if isFinal {
                 // A guess could hand out an attempt that a worker has already.
                 throw .damage("the description lacks this open activity", at: activity.eventID)

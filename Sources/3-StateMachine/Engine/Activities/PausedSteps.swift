@@ -1,0 +1,149 @@
+import RaftoralBase
+import RaftoralEngineMessages
+import RaftoralTemporalMessages
+
+// An activity of a workflow that has used up its attempts can pause instead of failing. Its run stays open, and the history shows
+// nothing until an operator has answered. The attempts keep their numbers, because code may look for an earlier effect from the
+// second one on.
+//
+// A reset schedules the activity anew, and continue-as-new drops it. A split and a move keep the pause.
+
+extension Temporal.RetryPolicy {
+    package var onMaxAttempts: OnMaxAttempts? {
+        nonRetryableErrorTypes.isEmpty
+            ? nil : OnMaxAttempts.allCases.first { nonRetryableErrorTypes.contains($0.errorType) }
+    }
+}
+
+extension ActivityPause {
+    /// Who has paused an activity that has used up its attempts, in Temporal's descriptions. An import recognizes the pause by it.
+    static let exhaustionIdentity = "raftoral/attempts-used-up"
+
+    init(exhaustedAt milliseconds: Int64, id: UInt64) {
+        self.init(
+            milliseconds: milliseconds, identity: Self.exhaustionIdentity,
+            reason: "its attempts are used up: see 'raftoral step --help'", keepsDeadline: true, pauseID: id)
+    }
+}
+
+extension PendingActivity {
+    /// The type of the failure that our SDKs report for a body that they have stopped.
+    private static let abortedType = "Aborted"
+
+    /// The attempt as the retry policy counts it.
+    var countedAttempt: Int32 { max(1, attempt.saturatingSum(-max(0, formerAttemptCount))) }
+
+    /// It has used up its attempts, and waits for an answer. `attempt` is then the last one that has run.
+    package var isExhausted: Bool { pause?.pauseID ?? 0 != 0 }
+    package var isSingleAttempt: Bool { attributes.retryPolicy?.maximumAttempts == 1 }
+
+    /// Nobody has seen the last attempt end by itself.
+    package var isOutcomeUnknown: Bool {
+        switch Temporal.Failure(reading: lastFailure)?.failureInfo {
+        case .timeoutFailureInfo: true
+        case .applicationFailureInfo(let info): info.type == Self.abortedType
+        default: false
+        }
+    }
+
+    /// An activity that has used up its attempts gets them anew.
+    mutating func endPause() {
+        if isExhausted { (formerAttemptCount, attempt) = (attempt, attempt.saturatingSum(1)) }
+        pause = nil
+    }
+
+    mutating func countFromFirstAttempt() { (attempt, formerAttemptCount) = (1, 0) }
+}
+
+extension ActivityPart {
+    /// Answers that a run remembers, to recognize a repeated call.
+    private static let rememberedAnswerCountMax = 32
+
+    /// Precondition: the last attempt of the activity has failed.
+    func pausesWhenExhausted(_ activity: PendingActivity, _ change: borrowing Change) -> Bool {
+        let deadline = activity.closeDeadlineMilliseconds
+        guard change.rules.pausesSteps, run.kind == .workflow, deadline == 0 || change.now < deadline,
+            !change.injectedBugs.failsPausingSteps
+        else { return false }
+        let ofNamespace = run.namespace?.record.data[namespaceOnMaxAttemptsKey].flatMap(OnMaxAttempts.init)
+        return (activity.attributes.retryPolicy?.onMaxAttempts ?? ofNamespace) == .pause
+    }
+
+    /// Temporal's controls do not name a pause, and jobs send them to many runs. So they must not repeat a single attempt.
+    func requireNoRepetition(by control: ActivityControl, _ rules: Rules) throws(ExecutionRejection) {
+        guard control.endsPause, let index = open.index(of: control.names.activityID, rules), self[index].isExhausted,
+            self[index].isSingleAttempt
+        else { return }
+        throw .precondition(
+            "the single attempt of activity '\(self[index].id)' may have acted: find that out, and answer it by 'raftoral step'"
+        )
+    }
+
+    fileprivate func take(_ asked: ExecutionCommand.AnswerStep, at index: Int, _ change: inout Change) {
+        run.state.answerFingerprints =
+            run.state.answerFingerprints.suffix(Self.rememberedAnswerCountMax - 1) + [asked.fingerprint]
+        let eventID = self[index].scheduledEventID
+        switch asked.answer {
+        case .complete:
+            close(
+                at: index,
+                .activityTaskCompleted(result: asked.result, scheduledEventID: eventID, identity: asked.identity),
+                &change)
+        case .fail:
+            close(
+                at: index,
+                .activityTaskFailed(
+                    failure: self[index].lastFailure, scheduledEventID: eventID, identity: asked.identity,
+                    retryState: .nonRetryableFailure), &change)
+        case .retry, .unspecified, .unrecognized:
+            modify(index) { $0.endPause() }
+            beginAttempt(index, within: nil, &change)
+        }
+    }
+
+    fileprivate func hasTaken(_ asked: ExecutionCommand.AnswerStep) -> Bool {
+        run.state.answerFingerprints.contains(asked.fingerprint)
+    }
+}
+
+extension ExecutionCommand.AnswerStep: EngineCommand {
+    static var requiredLevel: UInt32 { Version.applicationsLevel }
+    var runTarget: Target { Target(execution) }
+    var traits: CommandTraits { .isJobStep }
+
+    fileprivate var fingerprint: Int64 {
+        var hash = StableHash()
+        hash.add(activityID)
+        hash.add(pauseID)
+        hash.add(UInt64(truncatingIfNeeded: answer.rawValue))
+        for byte in result { hash.add(UInt64(byte)) }
+        return Int64(bitPattern: hash.mixed)
+    }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let run = try engine.find(execution)
+        guard [.retry, .complete, .fail].contains(answer) else {
+            throw .invalid("the answer is none of retry, complete and fail")
+        }
+        let answersAny = change.injectedBugs.answersAnyPause
+        guard let index = run.activities.open.index(of: activityID, change.rules), run.activities[index].isExhausted,
+            run.activities[index].pause?.pauseID == pauseID || answersAny
+        else {
+            if run.activities.hasTaken(self) { return .done }
+            reached("an answer names a pause that is over")
+            throw .notFound(
+                "step '\(activityID)' is not in pause \(pauseID): it was answered or has ended. List the paused steps again"
+            )
+        }
+        try Validation.refuse(for: Validation.payload(result.count, within: run.limits))
+        return engine.update(run, &change) { run, change in
+            run.activities.take(self, at: index, &change)
+            return .done
+        }
+    }
+}
+
+extension ExecutionState {
+    /// For an imported run, as a program of level 9 reads it.
+    mutating func makeOrdinaryPauses() { for index in activities.indices { activities[index].pause?.pauseID = 0 } }
+}

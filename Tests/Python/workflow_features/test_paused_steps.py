@@ -1,0 +1,126 @@
+"""A step that has used up its attempts pauses, and an operator answers it by the command line."""
+
+import json
+import re
+import shlex
+import uuid
+
+import grpc
+import pytest
+import steps_pb2
+import steps_pb2_grpc
+
+from migration.export_sides import Side
+from support.nodes import PATIENCE, Processes, failure, wait_for
+from support.temporal_player import SHORT, command
+
+PAUSE = ["RaftoralOnMaxAttempts:pause"]
+DOWN = {"message": "the bank answers 503", "application_failure_info": {"type": "BankDown"}}
+
+
+@pytest.fixture(scope="module")
+def node(program, tmp_path_factory):
+    processes = Processes(program, tmp_path_factory.mktemp("paused-steps"))
+    try:
+        yield processes.node("--bootstrap").wait_until_running()
+    finally:
+        processes.end_all()
+
+
+@pytest.fixture
+def shop(processes, node):
+    return Side(processes, node, f"shop-{uuid.uuid4().hex[:8]}").create()
+
+
+def exhaust(side, name, attempts=2, choice=PAUSE):
+    player = side[name]
+    policy = {"maximum_attempts": attempts, "initial_interval": SHORT, "non_retryable_error_types": choice}
+    player.run(player.schedule(retry_policy=policy))
+    for _ in range(attempts):
+        player.call("RespondActivityTaskFailed", task_token=player.activity_task().task_token, failure=DOWN)
+    return player
+
+
+def paused(side, *flags):
+    return {step["workflowID"]: step for step in side.json("step", "list", *flags)["steps"]}
+
+
+def table(side, *words):
+    return side.processes.run(*words, *side.flags[:4])[1]
+
+
+def end_of_step(player, kind):
+    event = next(one for one in player.history(having=kind).history.events if one.HasField(f"{kind}_event_attributes"))
+    return getattr(event, f"{kind}_event_attributes")
+
+
+def test_the_job_that_the_status_prints_retries_all_but_single_attempts(shop):
+    orders = [exhaust(shop, f"order-{number}") for number in range(2)]
+    single = exhaust(shop, "single", attempts=1)
+    wait_for("both problems", lambda: len(shop.json("status", code=1)["problems"]) == 2)
+    status = table(shop, "status")
+    assert 'Step Pack has used up its attempts, and is paused: BankDown "the bank answers 503"' in status
+    [job] = re.findall(r"^\s*raftoral (batch start .*)$", status, re.MULTILINE)
+    assert shop.processes.run(*shlex.split(job), "--yes", "--wait")[0] == 0
+    assert [player.activity_task().attempt for player in orders] == [3, 3]
+
+    everything = ("batch", "start", "retry-steps", "--query", "WorkflowId = 'single'", "--reason", "all", "--yes", "--wait")
+    assert "a of single" in shop.run(*everything, code=1)[1]
+    assert "may have acted" in single.attempt("UnpauseActivity", execution=single.execution, unpause_all=True).message
+    assert list(paused(shop)) == ["single"]
+    shop.run(*everything, "--even-if-acted")
+    assert single.activity_task().attempt == 2
+
+
+def test_the_code_gets_the_result_or_the_failure_of_an_answer(shop):
+    done, given_up, many = (exhaust(shop, name) for name in ("done", "given-up", "many"))
+    shop.run("step", "complete", "done", "--result", '{"receipt":7}')
+    assert json.loads(end_of_step(done, "activity_task_completed").result.payloads[0].data) == {"receipt": 7}
+    shop.run("step", "fail", "given-up", "--step", "Pack")
+    assert end_of_step(given_up, "activity_task_failed").failure.message == DOWN["message"]
+    assert "has no paused step" in shop.run("step", "retry", "done", code=3)[1]
+    shop.run("batch", "start", "complete-steps", "--id", "many", "--activity-type", "Pack", "--result", "8", "--reason", "by hand", "-y", "--wait")
+    assert end_of_step(many, "activity_task_completed").result.payloads[0].data == b"8"
+
+
+def test_an_answer_is_for_one_pause(shop, node):
+    player = exhaust(shop, "single", attempts=1)
+    first = paused(shop, "--workflow", "single")["single"]
+    assert f"--pause {first['pauseID']}" in shop.run("step", "retry", "single", code=1)[1]
+
+    def answer(word, **fields):
+        names = {"workflow_id": "single", "run_uuid": first["runID"], "activity_id": "a", "pause_id": first["pauseID"]}
+        request = steps_pb2.AnswerStepRequest(namespace=shop.namespace, answer=word, **names | fields)
+        return steps_pb2_grpc.StepServiceStub(node.channel).AnswerStep(request, timeout=PATIENCE)
+
+    for word, fields in [("again", {}), ("retry", {"pause_id": 0}), ("retry", {"result": {"data": b"1"}})]:
+        assert failure(lambda word=word, fields=fields: answer(word, **fields)).code() == grpc.StatusCode.INVALID_ARGUMENT
+    answer("retry")
+    player.call("RespondActivityTaskFailed", task_token=player.activity_task().task_token, failure=DOWN)
+    answer("retry")
+    assert failure(lambda: answer("fail")).code() == grpc.StatusCode.NOT_FOUND
+    second = paused(shop, "--workflow", "single")["single"]
+    assert second["attemptCount"] == 2 and second["pauseID"] != first["pauseID"]
+
+
+def test_a_failed_run_says_how_its_namespace_can_choose_to_pause(shop):
+    player = exhaust(shop, "before", choice=[])
+    step = {"activity_type": {"name": "Pack"}, "retry_state": end_of_step(player, "activity_task_failed").retry_state}
+    player.complete(player.task(), command("fail_workflow_execution", failure={"activity_failure_info": step, "cause": DOWN}))
+    [advice] = re.findall(r"raftoral (namespace update .*)$", table(shop, "workflow", "describe", "before"), re.MULTILINE)
+    assert shop.processes.run(*shlex.split(advice))[0] == 0
+    exhaust(shop, "after", choice=[])
+    assert list(paused(shop)) == ["after"]
+    code, _, error = shop.processes.run("namespace", "update", shop.namespace, "--data", "raftoral.on_max_attempts=wait", *shop.flags[:2])
+    assert code != 0 and "give pause or fail" in error
+
+
+def test_a_move_keeps_the_pause(shop, processes):
+    exhaust(shop, "single", attempts=1)
+    new = Side(processes, processes.node("--bootstrap").wait_until_running(), shop.namespace)
+    shop.run("export", "--out", "moved", "--move")
+    new.take("moved")
+    step = paused(new)["single"]
+    assert step["isSingleAttempt"] and step["cause"] == "BankDown"
+    new.run("step", "retry", "single", "--pause", step["pauseID"])
+    assert new["single"].activity_task().attempt == 2

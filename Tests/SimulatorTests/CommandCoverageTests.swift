@@ -84,6 +84,14 @@ final class CommandCoverageTests: XCTestCase {
             5 1000 decideLost retrying
             """)
         _ = run(doubts, "doubts")
+        var outage = SimulationOptions(seed: 1)
+        outage.plan = try Plan(
+            """
+            nodes 1 shards 1 archive false
+            1 0 start a plain refuse outage brittle
+            2 1500 answerSteps a retrying
+            """)
+        _ = run(outage, "outage")
         var removal = SimulationOptions(seed: 1)
         removal.plan = try Plan(
             """

@@ -31,6 +31,8 @@ package final class Auditor {
     private(set) var revivedIDs: Set<String> = []
     /// Workflow ids whose activities an operator has sent back to their first attempts.
     private(set) var restartedIDs: Set<String> = []
+    /// The pauses that an operator has answered by a retry, by activity id.
+    private(set) var retriedPauses: [String: Set<UInt64>] = [:]
     /// How the workflow ids of the schedules begin whose policies allow no overlaps, and of those that terminate runs.
     package var exclusiveSchedules: [String] = []
     package var terminatingSchedules: [String] = []
@@ -102,6 +104,7 @@ package final class Auditor {
     }
 
     package func willRevive(_ workflowID: String) { willDeleteUnread(workflowID) }
+    package func willRetry(_ activityID: String, pause: UInt64) { retriedPauses[activityID, default: []].insert(pause) }
     package func willRestartActivities(of workflowID: String) { restartedIDs.insert(workflowID) }
 
     /// A restore or a promotion has lost the last moments of the cluster. What happened in them may happen again.

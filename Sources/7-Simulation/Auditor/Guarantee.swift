@@ -12,6 +12,7 @@ package enum Guarantee: String, Sendable {
     case restorable = "Restorable"
     case noSurprises = "No surprises"
     case noPoison = "No poison"
+    case outages = "Outages"
 }
 
 package struct Rule: Hashable, Sendable, CustomStringConvertible {
@@ -65,6 +66,7 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
     package static let pausesHold = Rule(.noSurprises, "what is paused or held gets no tasks")
     package static let controlsActOnAll = Rule(.noSurprises, "a control acts on all its activities")
     package static let schedulesKeepPolicy = Rule(.noSurprises, "a schedule keeps its overlap policy")
+    package static let outagesPause = Rule(.outages, "only an answer or a final failure fails a step that pauses")
     package static let callsAreAnswered = Rule(.noPoison, "a call gets an answer that the API documents")
 }
 

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralTemporalMessages
 
 // What the server decides by itself follows from the options in the histories: when time is up, what is retried, and what fails.
@@ -31,6 +32,11 @@ extension Auditor {
             // The timeout of the run also bounds its activities.
             guard run.start.workflowRunTimeout.inMilliseconds == 0 else { return nil }
             if isRetried { return (.retriesFollowPolicy, "ends an activity that has attempts left") }
+            if activity.retryPolicy?.nonRetryableErrorTypes == [OnMaxAttempts.pause.errorType],
+                step.withdrawalTime == nil, !end.forbidsRetry, !end.isAnswer
+            {
+                return (.outagesPause, "ends an activity that should have paused")
+            }
             let isEarly =
                 end.eventType == .activityTaskTimedOut && answered < sent + activity.startToCloseTimeout.inMilliseconds
             return isEarly ? (.timesAreKept, "times out early") : nil
@@ -88,7 +94,20 @@ extension Temporal.Duration? {
     fileprivate var inMilliseconds: Int64 { map { $0.seconds * 1_000 + Int64($0.nanos) / 1_000_000 } ?? 0 }
 }
 
+extension Auditor {
+    /// The identity of whoever answers paused steps.
+    package static let answerer = "on call"
+}
+
 extension Temporal.HistoryEvent {
+    fileprivate var isAnswer: Bool {
+        if case .activityTaskFailedEventAttributes(let end) = attributes {
+            end.identity == Auditor.answerer
+        } else {
+            false
+        }
+    }
+
     fileprivate var forbidsRetry: Bool {
         guard case .activityTaskFailedEventAttributes(let end) = attributes,
             case .applicationFailureInfo(let info)? = (try? Temporal.Failure(decoding: end.failure))?.failureInfo

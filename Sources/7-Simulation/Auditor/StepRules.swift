@@ -18,7 +18,8 @@ extension Auditor {
             }
             let counts =
                 activity.retryPolicy?.maximumAttempts == 1
-                ? [attempts.count] : Dictionary(grouping: attempts, by: \.number).values.map(\.count)
+                ? [attempts.count - (retriedPauses[activityID]?.count ?? 0)]
+                : Dictionary(grouping: attempts, by: \.number).values.map(\.count)
             if counts.contains(where: { $0 > lives.count }), !restartedIDs.contains(id) {
                 report(
                     .attemptsRunOnce,

@@ -63,6 +63,7 @@ extension Action {
                 .order,
             ],
             startBatch),
+        client("declareLimits", .limits, weight: 1, [.id], declareLimits),
         // What dashboards and operators read beside all that. Any answer will do, but no node may stop.
         client("look", .workflows, weight: 3, [.id, .word(["status", "queue", "list", "count", "description"])]) {
             clients, step in
@@ -99,6 +100,20 @@ extension Action {
             return
         }
         clients.limitTimes[step.number] = await clients.clusterTime(step)
+    }
+
+    /// Each step asks for other values, on a queue without tasks. The limit that exists must stay.
+    @Sendable private static func declareLimits(_ clients: Clients, _ step: Plan.Step) async {
+        let (queue, era) = ("declared", clients.outside.era)
+        func count() async -> UInt32? {
+            await clients.read(ListLimitsRequest(), step)?.limits.first { $0.limit.taskQueue == queue }?.limit.count
+        }
+        let before = await count()
+        await clients.write(CreateLimitRequest(limit: .init(taskQueue: queue, count: UInt32(step.number))), step)
+        await clients.write(CreateRateRequest(taskQueue: queue, tasksPerSecond: Double(step.number)), step)
+        if let before, let after = await count(), after != before, era == clients.outside.era {
+            clients.auditor.report(.limitsHold, "\(step.tag) has changed a limit from \(before) to \(after)")
+        }
     }
 
     @Sendable private static func reset(_ clients: Clients, _ step: Plan.Step) async {

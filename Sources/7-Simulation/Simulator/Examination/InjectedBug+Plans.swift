@@ -18,6 +18,12 @@ extension InjectedBug {
         ) {
             $0.nodeBugs = .forgetsContinuedActions
         },
+        planBug("a step fails although it should pause", Rule.outagesPause, [.outages]) {
+            $0.nodeBugs = .failsPausingSteps
+        },
+        planBug("an answer ends a later pause, too", Rule.attemptsRunOnce, [.outages]) {
+            $0.nodeBugs = .answersAnyPause
+        },
         planBug("a pause of several activities acts only on the last", Rule.controlsActOnAll, [.controls]) {
             $0.distortion = {
                 guard case .pauseActivity(var pause) = $0 else { return $0 }

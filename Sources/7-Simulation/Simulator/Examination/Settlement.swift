@@ -19,7 +19,7 @@ final class Settlement {
     /// The workers are at work, so these reasons would hide a fault.
     private static let poorExcuses: [WaitReason] = [
         .limit, .backlog, .noWorker, .workflowTaskFails, .activityFails, .noHandler, .operationFails, .otherShard,
-        .lost,
+        .lost, .stepPaused, .stepInDoubt,
     ]
 
     init(_ clients: Clients, _ plan: Plan) {
@@ -107,8 +107,17 @@ final class Settlement {
                 await caller.send(
                     Temporal.UnpauseWorkflowExecutionRequest(namespace: defaultNamespace, workflowID: run.workflowID))
             }
+            if has("outage"), waits.contains(where: { $0.runID == run.runID }) { await retryPausedSteps(of: run) }
             guard has("pauseActivities"), waits.contains(where: { $0.runID == run.runID }) else { continue }
             await caller.send(Temporal.UnpauseActivityRequest(unpausingAllOf: .init(workflowID: run.workflowID)))
+        }
+    }
+
+    private func retryPausedSteps(of run: Run) async {
+        let request = GetPausedStepsRequest(workflowID: run.workflowID, runUUID: run.runID)
+        for step in (try? await caller.send(request).get())?.steps ?? [] {
+            clients.auditor.willRetry(step.activityID, pause: step.pauseID)
+            await caller.send(AnswerStepRequest(retrying: step, of: run.workflowID, runUUID: run.runID))
         }
     }
 
@@ -121,7 +130,7 @@ final class Settlement {
     }
 
     private func haveJobsEnded() async -> Bool {
-        guard has("batch") else { return true }
+        guard has("batch", "answerAll") else { return true }
         let jobs = try? await caller.send(
             Temporal.ListBatchOperationsRequest(namespace: defaultNamespace, pageSize: 1_000)
         ).get()

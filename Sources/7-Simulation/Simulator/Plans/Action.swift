@@ -41,7 +41,8 @@ struct Action: Sendable {
     var fits: @Sendable (Plan) -> Bool = { _ in true }
 
     static let all: [Action] = [
-        ofWorkflows, ofOperators, ofSchedules, ofActivities, ofNexus, ofNamespaces, ofDeployments, ofTransfers,
+        ofWorkflows, ofOperators, ofSchedules, ofActivities, ofAnswers, ofNexus, ofNamespaces, ofDeployments,
+        ofTransfers,
         ofVariables, ofFaults, ofClusters,
     ].flatMap { $0 }
     static let named = Dictionary(uniqueKeysWithValues: all.map { ($0.name, $0) })

@@ -3,7 +3,7 @@ package enum Feature: String, CaseIterable, Sendable {
     case workflows, updates, queries, activities, timers, children, messages, attributes
     case continuations, retries, cron, cancellations, terminations, deletions
     case pauses, controls, resets, repairs, batches, schedules, limits, standalone, variables, swift
-    case exports, moves, repetitions, slowUpdates, nexus, webhooks, namespaces
+    case exports, moves, repetitions, slowUpdates, nexus, webhooks, namespaces, outages
     case deployments, workerFaults, faults, proposalFaults, lastingFaults, distances, splits, backups, promotions
 
     /// Whether it concerns all casts of a plan. Each cast draws the others for itself.
@@ -25,6 +25,7 @@ package enum Feature: String, CaseIterable, Sendable {
     var words: [String] {
         switch self {
         case .activities: ["step", "steps", "work", "withdraw"]
+        case .outages: ["outage"]
         case .timers: ["timer", "delayed", "timeout"]
         case .children: ["child"]
         case .messages: ["tell"]
@@ -61,7 +62,7 @@ package enum Feature: String, CaseIterable, Sendable {
     /// The features without which this one would have nothing to act on.
     var needs: [Feature] {
         switch self {
-        case .controls, .repairs: [.activities]
+        case .controls, .repairs, .outages: [.activities]
         case .promotions: [.variables]
         case .lastingFaults: [.workerFaults]
         case .swift: [.cancellations]

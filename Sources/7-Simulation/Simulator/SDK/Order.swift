@@ -14,6 +14,8 @@ struct Order: Sendable {
         // `doomed` fails once and for good, and its workflow with it. `single` has one attempt. `shaky` fails twice, after a heartbeat.
         Order(verb: "step", weight: 6, parameters: [.word(["plain", "single", "slow", "doomed", "shaky"])]),
         Order(verb: "steps", weight: 2),
+        // The step pauses when its attempts are used up, and fails twice. `frail` has two attempts, and `brittle` one.
+        Order(verb: "outage", weight: 6, parameters: [.word(["frail", "brittle"])]),
         Order(verb: "withdraw", weight: 2),
         Order(verb: "timer", weight: 3, parameters: [.word(["1", "300", "3000"])]),
         Order(

@@ -1,5 +1,6 @@
 import RaftoralAuditor
 import RaftoralBase
+import RaftoralEngine
 import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
@@ -247,9 +248,22 @@ final class Worker {
 
     // MARK: - Activities
 
+    /// The second report comes when another worker may have the attempt.
+    private func returnUnbegun(_ task: ActivityTask) async {
+        let failure = Temporal.Failure(message: "other code", source: ActivityPart.unbegunSource)
+        for _ in 0..<2 {
+            await caller.send(
+                Temporal.RespondActivityTaskFailedRequest(
+                    taskToken: task.taskToken, failure: failure.encoded(), namespace: defaultNamespace))
+            await caller.sleep(milliseconds: random.drawLogarithmic(1...300))
+        }
+    }
+
     private func execute(_ task: ActivityTask, of era: Int) async {
         guard !task.taskToken.isEmpty else { return }
         let (type, execution) = (task.activityType?.name, task.workflowExecution ?? .init())
+        let pauses = WorkflowCode.pausingTypes[type ?? ""] != nil
+        if pauses, random.chance(perMille: 250) { return await returnUnbegun(task) }
         if !execution.workflowID.isEmpty, era == outside.era {
             outside.auditor.note(Attempt(task))
             outside.attempts[execution.workflowID] = (task.activityID, execution.runID)
@@ -278,7 +292,7 @@ final class Worker {
         let isDoomed = type == "doomed" && outside.failedActivityIDs.insert(task.activityID).inserted
         let failure = Temporal.Failure(
             message: "no luck", failureInfo: .applicationFailureInfo(.init(nonRetryable: isDoomed)))
-        if fails || isDoomed {
+        if fails || isDoomed || pauses && task.attempt <= 2 {
             await caller.send(
                 Temporal.RespondActivityTaskFailedRequest(
                     taskToken: task.taskToken, failure: failure.encoded(), namespace: defaultNamespace))

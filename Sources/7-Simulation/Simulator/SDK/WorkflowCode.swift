@@ -1,4 +1,5 @@
 import RaftoralAuditor
+import RaftoralBase
 import RaftoralEngine
 import RaftoralTemporalMessages
 
@@ -165,7 +166,7 @@ struct WorkflowCode {
         // An order for a workflow's own id would be refused, and its task would fail without end.
         if ["child", "tell", "askToCancel"].contains(order[0]), other == workflowID { return [] }
         switch order[0] {
-        case "step": return [Self.activity(other, id: tag())]
+        case "step", "outage": return [Self.activity(other, id: tag())]
         case "steps": return (0..<3).map { _ in Self.activity("slow", id: tag()) }
         case "timer":
             let time = Temporal.Duration(milliseconds: Int64(other) ?? 1)
@@ -215,11 +216,16 @@ struct WorkflowCode {
             maximumAttempts: attempts)
     }
 
+    /// The types of activities that pause when their attempts are used up, and how many they have.
+    static let pausingTypes: [String: Int32] = ["frail": 2, "brittle": 1]
+
     private static func activity(_ type: String, id: String) -> Command {
-        .scheduleActivityTaskCommandAttributes(
+        var policy = retryPolicy(attempts: pausingTypes[type] ?? (type == "single" ? 1 : 0))
+        if pausingTypes[type] != nil { policy.nonRetryableErrorTypes = [OnMaxAttempts.pause.errorType] }
+        return .scheduleActivityTaskCommandAttributes(
             .init(
                 activityID: id, activityType: .init(name: type), taskQueue: .init(name: queue),
-                startToCloseTimeout: .init(seconds: 4), retryPolicy: retryPolicy(attempts: type == "single" ? 1 : 0),
+                startToCloseTimeout: .init(seconds: 4), retryPolicy: policy,
                 requestEagerExecution: id.utf8.last.map { $0 % 3 == 0 } ?? false))
     }
 }

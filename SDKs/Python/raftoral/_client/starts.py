@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from .._app import Function
 
 _START, _SIGNAL_WITH_START = method("StartWorkflowExecution"), method("SignalWithStartWorkflowExecution")
+_ROLE_REMEDY = "serve the app once with the role application or operator"
 
 
 class StartOptions(TypedDict, total=False):
@@ -64,6 +65,22 @@ async def start(client: Client, function: "Function[..., Any]", arguments: Messa
     return handle
 
 
+def _is_declared(schedule: Message, declared: Message) -> bool:
+    return bool(schedule.action.start_workflow.memo.fields["schedule"].data == declared.data)
+
+
+async def _check_schedule(client: Client, schedule_id: str, declared: Message) -> None:
+    """For an app that may not change schedules. Another process may have declared this one."""
+    try:
+        if _is_declared((await client.ask("DescribeSchedule", schedule_id=schedule_id)).schedule, declared):
+            return
+    except CallError as error:
+        if error.code != "NOT_FOUND":
+            log.warning("cannot check the schedule %s: %s. If it is new or changed, %s", schedule_id, error, _ROLE_REMEDY)
+            return
+    log.error("cannot declare the schedule %s: %s", schedule_id, _ROLE_REMEDY)
+
+
 async def declare_schedule(client: Client, function: "Function[..., Any]", when: str | timedelta) -> None:
     """An operator's changes stay until the declaration changes, and a pause stays even then."""
     names = {"schedule_id": f"{function._app.queue}/{function.name}", "identity": client.identity}
@@ -79,10 +96,10 @@ async def declare_schedule(client: Client, function: "Function[..., Any]", when:
         return None
     except CallError as error:
         if error.code == "PERMISSION_DENIED":
-            return log.error("cannot declare the schedule of %s: serve the app once with the role operator", function.name)
+            return await _check_schedule(client, names["schedule_id"], declared)
         if error.code != "ALREADY_EXISTS":
             raise
     known = (await client.ask("DescribeSchedule", schedule_id=names["schedule_id"])).schedule
-    if known.action.start_workflow.memo.fields["schedule"].data != declared.data:
+    if not _is_declared(known, declared):
         schedule |= {"state": known.state, "policies": known.policies}
         await client.ask("UpdateSchedule", schedule=schedule, request_id=str(uuid.uuid4()), **names)

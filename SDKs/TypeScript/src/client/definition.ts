@@ -16,6 +16,24 @@ import { packSignal, RunHandle } from "./handle";
 export type Body = (ctx: Context, ...args: unknown[]) => Promise<unknown>;
 type Start = Init<api.StartWorkflowExecutionRequest & api.SignalWithStartWorkflowExecutionRequest>;
 const START_OPTIONS = ["id", "reuse", "delay", "timeout", "priority", "fairnessKey", "signal"];
+const ROLE_REMEDY = "serve the app once with the role application or operator";
+
+function isDeclared(schedule: api.Schedule, declared: api.Payload): boolean {
+  return Boolean(schedule.action.startWorkflow.memo.fields.schedule?.data.equals(declared.data));
+}
+
+/** For an app that may not change schedules. Another process may have declared this one. */
+async function checkSchedule(client: Client, scheduleId: string, declared: api.Payload): Promise<void> {
+  const { logger } = client.settings;
+  try {
+    if (isDeclared((await client.ask("DescribeSchedule", { scheduleId })).schedule, declared)) return;
+  } catch (error) {
+    if (codeOf(error) !== "NOT_FOUND") {
+      return logger.warn(`cannot check the schedule ${scheduleId}: ${error}. If it is new or changed, ${ROLE_REMEDY}`);
+    }
+  }
+  logger.error(`cannot declare the schedule ${scheduleId}: ${ROLE_REMEDY}`);
+}
 
 export class Definition implements DurableFunction<unknown[], unknown> {
   constructor(
@@ -91,14 +109,11 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     try {
       await client.ask("CreateSchedule", { scheduleId, schedule, requestId: randomUUID() });
     } catch (error) {
-      if (codeOf(error) === "PERMISSION_DENIED") {
-        return client.settings.logger.error(
-          `cannot declare the schedule of ${this.name}: serve the app once with the role operator`,
-        );
-      }
+      if (codeOf(error) === "PERMISSION_DENIED") return checkSchedule(client, scheduleId, declared);
       if (codeOf(error) !== "ALREADY_EXISTS") throw error;
-      const { action, state, policies } = (await client.ask("DescribeSchedule", { scheduleId })).schedule;
-      if (action.startWorkflow.memo.fields.schedule?.data.equals(declared.data)) return;
+      const known = (await client.ask("DescribeSchedule", { scheduleId })).schedule;
+      if (isDeclared(known, declared)) return;
+      const { state, policies } = known;
       await client.ask("UpdateSchedule", { scheduleId, schedule: { ...schedule, state, policies }, requestId: randomUUID() });
     }
   }

@@ -7,13 +7,14 @@ import inspect
 import signal
 from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from datetime import timedelta
-from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, Unpack, overload
+from typing import Any, Concatenate, Generic, Literal, ParamSpec, Protocol, TypeVar, Unpack, overload
 
 from ._client.blocking import BlockingClient
 from ._client.client import Client
 from ._client.handle import Handle
 from ._client.starts import StartOptions, start
 from ._errors import UsageError
+from ._replay.calls import check_choice
 from ._replay.context import Context
 from ._wire import values
 from ._wire.messages import Duration, duration, seconds
@@ -77,12 +78,25 @@ class App:
     """The functions of one task queue. All processes that serve a queue must have the same functions.
 
     `build` pins each run to the build that began it. After `lease`, another worker takes over from one that has died.
+
+    `on_max_attempts` says what a step does that has used up its attempts, unless it has that option itself: "pause" waits for an
+    operator, and "fail" raises `StepFailed`. With None, the namespace decides. Serving raises `UsageError` if the app chooses to
+    pause, and the server cannot.
     """
 
-    def __init__(self, queue: str, *, build: str | None = None, lease: Duration = 10) -> None:
+    def __init__(
+        self,
+        queue: str,
+        *,
+        build: str | None = None,
+        lease: Duration = 10,
+        on_max_attempts: Literal["pause", "fail"] | None = None,
+    ) -> None:
         if not queue or not 1 <= seconds(lease) <= 120:
             raise ValueError("an app needs the name of a queue, and a lease from 1 to 120 s")
+        check_choice(on_max_attempts)
         self.queue, self._build, self._lease = queue, build, seconds(lease)
+        self._on_max_attempts = on_max_attempts
         self._functions: dict[str, Function[..., Any]] = {}
         self._schedules: dict[str, str | timedelta] = {}
         self._clients: list[Client] = []

@@ -1,8 +1,9 @@
 import { Client } from "./client/client";
 import { type Body, Definition } from "./client/definition";
 import { UsageError } from "./errors";
-import type { ConnectOptions, Duration, Schema, ServeOptions } from "./options";
+import type { ConnectOptions, Duration, Schema, ServeOptions, StepOptions } from "./options";
 import { isIsolated } from "./replay/isolation";
+import { checkChoice } from "./replay/operations";
 import type { Connection, Context, DurableFunction, Signal, Stored } from "./types";
 import { milliseconds } from "./wire/durations";
 import { CONNECT_OPTIONS, checkNames, Settings } from "./wire/settings";
@@ -22,16 +23,25 @@ export class App {
   /** @internal */
   readonly lease: number;
   /** @internal */
+  readonly onMaxAttempts: StepOptions["onMaxAttempts"];
+  /** @internal */
   readonly definitions = new Map<string, Definition>();
   /** @internal */
   private clients: Client[] = [];
 
-  /** `build` pins each run to the build that began it. After `lease`, another worker takes over from one that has died. */
+  /**
+   * `build` pins each run to the build that began it. After `lease`, another worker takes over from one that has died.
+   *
+   * `onMaxAttempts` holds for steps that lack that option. Without it, the namespace decides. `serve` throws `UsageError` if the
+   * app chooses to pause, and the server cannot.
+   */
   constructor(
     readonly queue: string,
-    options: { build?: string; lease?: Duration } = {},
+    options: { build?: string; lease?: Duration; onMaxAttempts?: "pause" | "fail" } = {},
   ) {
-    checkNames(options, ["build", "lease"]);
+    checkNames(options, ["build", "lease", "onMaxAttempts"]);
+    checkChoice(options.onMaxAttempts);
+    this.onMaxAttempts = options.onMaxAttempts;
     this.build = options.build;
     this.lease = milliseconds(options.lease ?? "10s");
     if (!queue || this.lease < 1_000 || this.lease > 120_000) {

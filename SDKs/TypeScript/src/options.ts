@@ -24,6 +24,8 @@ export interface StepOptions {
   backoffMax?: Duration;
   lease?: Duration;
   queue?: string;
+  /** When its attempts are used up, "pause" waits for an operator, and "fail" throws `StepFailed`. The default is the app's. */
+  onMaxAttempts?: "pause" | "fail";
 }
 
 export interface StartOptions<T = unknown> {

@@ -40,7 +40,7 @@ def interpreter(language, packages=None):
 
 
 def command_of(language, name, packages=None):
-    """The program `worker` or `probe` of a language."""
+    """The program `worker`, `outages` or `probe` of a language."""
     program = [REPOSITORY / f"Tests/TypeScript/{name}.js"] if language == "typescript" else ["-m", f"functions.python_{name}"]
     return [*interpreter(language, packages), *program]
 
@@ -67,7 +67,7 @@ class Site(contextlib.ExitStack):
 
     def worker(self, language=None, packages=None, **options):
         given = {"address": self.address, "queue": self.queue, **self.options, **options}
-        command = command_of(language or self.language, "worker", packages)
+        command = command_of(language or self.language, given.get("program", "worker"), packages)
         self.processes.started.append(worker := Program([*command, json.dumps(given, default=str)], self.folder))
         self.callback(lambda: print(worker.err.text[-3000:]))
         wait_for("the worker serves", lambda: "serving" in worker.out.text or not worker.is_running)

@@ -54,6 +54,32 @@ def test_the_fixture_skips_time_and_replaces_steps(durable):
         run.result()
 
 
+def test_the_fixture_raises_for_a_pause_that_no_timer_ends(durable):
+    pausing = raftoral.App("pausing", on_max_attempts="pause")
+
+    @pausing.function
+    async def ship(ctx, days):
+        await asyncio.wait_for(ctx.step(int, "no carrier"), days and days * 86_400)
+
+    @pausing.function
+    async def order(ctx, days):
+        await ctx.child(ship, days)
+
+    client = durable(pausing)
+    with pytest.raises(raftoral.RunFailed, match="TimedOut"):
+        client.start(order, 3).result()
+    with pytest.raises(raftoral.UsageError, match="int#1 is paused.*no carrier"):
+        (run := client.start(order, None)).result()
+    run.cancel()
+    with pytest.raises(raftoral.RunFailed, match="Cancelled"):
+        run.result()
+
+
+def test_a_misspelt_choice_is_refused():
+    with pytest.raises(ValueError, match="'pause' or 'fail'"):
+        raftoral.App("tools", on_max_attempts="wait")
+
+
 def test_a_busy_loop_is_a_mistake(durable, monkeypatch):
     monkeypatch.setattr("raftoral._replay.loop.CALLBACK_COUNT_MAX", 1_000)
     with pytest.raises(raftoral.UsageError, match="waits for nothing"):
@@ -93,6 +119,7 @@ async def buy(ctx: raftoral.Context, cents: int) -> str:
     await ctx.step(charge, "1")  # wrong
     await ctx.options(attempts=2).step(charge)  # wrong
     ctx.options(atempts=2)  # wrong
+    ctx.options(on_max_attempts="wait")  # wrong
     await ctx.child(buy, None)  # wrong
     async with ctx.saga() as undo:
         undo(charge, "1")  # wrong

@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 WAIT_SECONDS = 45
 # For how long connecting tries the addresses, unless `timeout` is shorter.
 CONNECT_SECONDS = 15
+# A node that has just started tells its former features. For this long, it is asked again for one that it lacks.
+_CATCH_UP_SECONDS = 3
 _LIMITS = method("GetWorkerLimits")
 
 
@@ -40,9 +42,9 @@ class Client:
         if (error := await self.learn_limits()) and error.code in ("NOT_FOUND", "UNAUTHENTICATED"):
             raise error
 
-    async def learn_limits(self) -> CallError | None:
+    async def learn_limits(self, patience: float = 0) -> CallError | None:
         try:
-            self.limits = await self.channel.exchange(_LIMITS, _LIMITS.request(namespace=self.settings.namespace), 3, 0)
+            self.limits = await self.channel.exchange(_LIMITS, _LIMITS.request(namespace=self.settings.namespace), 3, patience)
         except CallError as error:
             if error.code == "UNIMPLEMENTED" and self.channel.peers.ping_seconds < RARE_PING_SECONDS:
                 # Temporal's server closes a connection that pings every second.
@@ -51,6 +53,22 @@ class Client:
             return error
         self.is_raftoral = True
         return None
+
+    async def require_pauses(self, chooser: str, patience: float) -> None:
+        """Only a fresh answer shows that the server cannot pause. Without one, it raises the error of the call."""
+        end = self.channel.loop.time() + min(patience / 2, _CATCH_UP_SECONDS)
+        while not self.limits.pauses_steps:
+            error = await self.learn_limits(min(patience, self.settings.timeout))
+            if error and error.code != "UNIMPLEMENTED":
+                raise error
+            if self.limits.pauses_steps:
+                return
+            if error or self.channel.loop.time() > end:
+                raise UsageError(
+                    f"{chooser} has on_max_attempts='pause', but this server cannot pause steps: "
+                    "use a Raftoral cluster whose nodes are all newer than 0.5.0, or choose 'fail'"
+                )
+            await asyncio.sleep(0.1)
 
     def check_caller(self) -> None:
         if isinstance(loop := asyncio.get_running_loop(), RunLoop):

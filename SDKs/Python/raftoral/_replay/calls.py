@@ -2,7 +2,7 @@
 
 from collections.abc import Awaitable, Callable, Coroutine
 from functools import partial
-from typing import TYPE_CHECKING, Any, ParamSpec, TypedDict, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypedDict, TypeVar, Unpack, overload
 
 from .._wire import values
 from .._wire.messages import Duration, command, duration, enum_value, seconds
@@ -30,12 +30,19 @@ class CallOptions(TypedDict, total=False):
     backoff_max: Duration
     lease: Duration
     queue: str
+    on_max_attempts: Literal["pause", "fail"]
+
+
+def check_choice(on_max_attempts: object) -> None:
+    if on_max_attempts not in (None, "pause", "fail"):
+        raise ValueError(f"the option on_max_attempts is {on_max_attempts!r}, and must be 'pause' or 'fail'")
 
 
 def checked(former: StepOptions, options: CallOptions) -> StepOptions:
     check_names(options, CallOptions)
+    check_choice(options.get("on_max_attempts"))
     given: dict[str, Any] = {name: value for name, value in options.items() if name != "name"}
-    for name in given.keys() - {"queue"}:
+    for name in given.keys() - {"queue", "on_max_attempts"}:
         given[name] = seconds(given[name])
         if not given[name] > 0:
             raise ValueError(f"the option {name} is {given[name]}, and must be more than 0")

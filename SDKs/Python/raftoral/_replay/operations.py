@@ -29,14 +29,16 @@ class StepOptions(NamedTuple):
     backoff_max: float = 100
     lease: float | None = None
     queue: str | None = None
+    on_max_attempts: str | None = None
 
 
 @functools.lru_cache(maxsize=1_000)
-def _schedule(name: str, options: StepOptions, queue: str, lease: float) -> Message:
+def _schedule(name: str, options: StepOptions, queue: str, lease: float, on_max_attempts: str | None) -> Message:
     retry = {
         "initial_interval": duration(options.backoff),
         "maximum_interval": duration(max(options.backoff, options.backoff_max)),
         "maximum_attempts": options.attempts,
+        "non_retryable_error_types": [f"RaftoralOnMaxAttempts:{on_max_attempts}"] if on_max_attempts else [],
     }
     return command(
         "schedule_activity_task", task_queue={"name": options.queue or queue}, retry_policy=retry,
@@ -91,8 +93,13 @@ class Activity(Operation):
     options: StepOptions
     input: Message
 
+    @property
+    def on_max_attempts(self) -> str | None:
+        """None leaves the choice to the namespace."""
+        return self.options.on_max_attempts or self.run.function._app._on_max_attempts
+
     def describe(self, commands: Any, lease: float) -> Message:
-        (added := commands.add()).CopyFrom(_schedule(self.name, self.options, self.run.queue, lease))
+        (added := commands.add()).CopyFrom(_schedule(self.name, self.options, self.run.queue, lease, self.on_max_attempts))
         attributes = added.schedule_activity_task_command_attributes
         attributes.activity_id = self.id
         if self.run.header:

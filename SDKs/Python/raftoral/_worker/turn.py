@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING, Any
 
 from .._errors import CallError, Mismatch, UsageError
 from .._replay.events import FORMAT, feed
-from .._replay.operations import Operation, Step
+from .._replay.operations import Activity, Operation, Step
 from .._replay.run import Run
 from .._wire import values
 from .._wire.codec import payloads_of
@@ -41,6 +41,8 @@ class Turn:
     next: tuple[Message, float] | None = None
     closing: Message = None
     sent = 0.0
+    # The id of a new step that chooses to pause, unless the server is known to offer that.
+    pausing_id = ""
 
     def __init__(self, runs: "Runs", task: Message, run_id: str) -> None:
         self.runs, self.worker, self.task, self.run_id = runs, runs.worker, task, run_id
@@ -85,7 +87,10 @@ class Turn:
             raise
         except BaseException as mistake:  # noqa: BLE001
             return self.fail(mistake)
-        self.runs.after(self.encode(completion), self.send) if self.worker.client.settings.codec else self.send(completion, None)
+        if self.worker.client.settings.codec or self.pausing_id:
+            self.runs.after(self.prepare(completion), self.send)
+        else:
+            self.send(completion, None)
 
     def completion(self, run: Run) -> Message:
         task, completion = self.task, COMPLETE.request(task_token=self.task.task_token)
@@ -115,6 +120,7 @@ class Turn:
                 commands.append(withdrawal)
                 self.withdrawn.append(run.unwanted.pop(operation.id))
         open_count = sum(one.is_work for one in run.recorded.values())
+        can_pause = self.worker.client.limits.pauses_steps
         for operation in list(run.unsent.values()):
             if operation.is_work and open_count >= OPEN_WORK_COUNT_MAX:
                 continue
@@ -129,6 +135,8 @@ class Turn:
             open_count += operation.is_work
             if isinstance(operation, Step) and steps.reserve(operation):
                 self.eager[operation.id] = operation
+            if not can_pause and isinstance(operation, Activity) and operation.on_max_attempts == "pause":
+                self.pausing_id = operation.id
             run.unsent.pop(operation.id).write(commands)
             if not isinstance(operation, Step):
                 byte_count += commands[-1].ByteSize()
@@ -144,6 +152,11 @@ class Turn:
             f"the history has {self.task.started_event_id} events and {self.entry.byte_count} bytes, which is near its limit: raise "
             "that with 'raftoral namespace update --max-history-events' or '--max-history-bytes', and use ctx.continue_as_new"
         )
+
+    async def prepare(self, completion: Message) -> Message:
+        if self.pausing_id:
+            await self.worker.client.require_pauses(f"the step {self.pausing_id}", self.worker.lease)
+        return await self.encode(completion) if self.worker.client.settings.codec else completion
 
     async def encode(self, completion: Message) -> Message:
         # The server would fail the run for a payload that is too large.

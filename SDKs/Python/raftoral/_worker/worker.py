@@ -6,7 +6,7 @@ import uuid
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from .._client.client import Client
+from .._client.client import CONNECT_SECONDS, Client
 from .._client.starts import declare_schedule
 from .._errors import UsageError, log
 from .._replay.run import Run
@@ -66,6 +66,8 @@ class Worker:
                 "worker_versioning_mode": mode,
             }
         middleware = list(options.get("middleware", ()))
+        # Unlike tracing, the user's middleware may act.
+        self.has_middleware = bool(middleware)
         if client.settings.is_tracing:
             from .._tracing import trace_attempt
 
@@ -96,6 +98,8 @@ class Worker:
     async def running(self) -> AsyncIterator[None]:
         if not self.app._functions:
             raise UsageError(f"the app '{self.app.queue}' has no functions: import their modules first, or use connect")
+        if self.app._on_max_attempts == "pause":
+            await self.client.require_pauses(f"the app '{self.app.queue}'", CONNECT_SECONDS)
         for name, when in self.schedules.items():
             await declare_schedule(self.client, self.function(name), when)
         self.client.worker, self.watchdog = self, Watchdog(self.lease)

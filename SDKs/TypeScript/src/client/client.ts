@@ -1,7 +1,8 @@
 // An app's connection to its cluster.
 
 import { hostname } from "node:os";
-import { CallError } from "../errors";
+import { setTimeout as sleep } from "node:timers/promises";
+import { CallError, UsageError } from "../errors";
 import { type AnswerOf, type CallOptions, Channel, type MethodName, type RequestOf } from "../wire/channel";
 import { convert } from "../wire/codec";
 import { RARE_PING_MILLISECONDS } from "../wire/link";
@@ -14,7 +15,9 @@ import type { Worker } from "../worker/worker";
 // The deadline of a call that waits for a run. Proxies often end silent calls after a minute.
 const WAIT_MILLISECONDS = 45_000;
 // For how long connecting tries the addresses, unless `timeout` is shorter.
-const CONNECT_MILLISECONDS = 15_000;
+export const CONNECT_MILLISECONDS = 15_000;
+// A node that has just started tells its former features. For this long, it is asked again for one that it lacks.
+const CATCH_UP_MILLISECONDS = 3_000;
 
 export function codeOf(error: unknown): string {
   return error instanceof CallError ? error.code : "";
@@ -25,7 +28,13 @@ export class Client {
   readonly identity = `${process.pid}@${hostname()}`;
   worker?: Worker;
   /** Temporal's server does not tell its limits, so these are its defaults. */
-  limits: GetWorkerLimitsResponse = { historyEvents: 51_200, historyBytes: 50 << 20, payloadBytes: 2 << 20, takesStreams: false };
+  limits: GetWorkerLimitsResponse = {
+    historyEvents: 51_200,
+    historyBytes: 50 << 20,
+    payloadBytes: 2 << 20,
+    takesStreams: false,
+    pausesSteps: false,
+  };
   isRaftoral = false;
   /** For each method, its request, and the namespace and the identity in that. */
   private readonly senders = new Map<MethodName, { type: keyof Messages; fields: Buffer }>();
@@ -40,9 +49,9 @@ export class Client {
   }
 
   /** Returns its error. */
-  async learnLimits(): Promise<unknown> {
+  async learnLimits(patience = 0): Promise<unknown> {
     try {
-      this.limits = await this.ask("GetWorkerLimits", {}, { timeout: 3_000, patience: 0 });
+      this.limits = await this.ask("GetWorkerLimits", {}, { timeout: 3_000, patience });
       this.isRaftoral = true;
     } catch (error) {
       if (codeOf(error) === "UNIMPLEMENTED" && this.channel.peers.pingMilliseconds < RARE_PING_MILLISECONDS) {
@@ -51,6 +60,23 @@ export class Client {
         this.channel.changeNode();
       }
       return error;
+    }
+  }
+
+  /** Only a fresh answer shows that the server cannot pause. Without one, it throws the error of the call. */
+  async requirePauses(chooser: string, patience: number): Promise<void> {
+    const end = performance.now() + Math.min(patience / 2, CATCH_UP_MILLISECONDS);
+    while (!this.limits.pausesSteps) {
+      const error = await this.learnLimits(Math.min(patience, this.settings.timeout));
+      if (error && codeOf(error) !== "UNIMPLEMENTED") throw error;
+      if (this.limits.pausesSteps) return;
+      if (error || performance.now() > end) {
+        throw new UsageError(
+          `${chooser} has onMaxAttempts: "pause", but this server cannot pause steps: ` +
+            'use a Raftoral cluster whose nodes are all newer than 0.5.0, or choose "fail"',
+        );
+      }
+      await sleep(100);
     }
   }
 

@@ -13,7 +13,7 @@ import type { StepID } from "./ids";
 import type { Run } from "./run";
 import { currentScope } from "./scopes";
 
-const STEP_OPTIONS = ["attempts", "timeout", "backoff", "backoffMax", "lease", "queue", "schema"];
+const STEP_OPTIONS = ["attempts", "timeout", "backoff", "backoffMax", "lease", "queue", "onMaxAttempts", "schema"];
 const TICKET = labelled("raftoral/ticket");
 const TICKET_PREFIX = randomBytes(6).toString("base64");
 let ticketCount = 0;
@@ -79,8 +79,14 @@ export class Operation {
   }
 }
 
+export function checkChoice(onMaxAttempts: unknown): void {
+  if (onMaxAttempts === undefined || onMaxAttempts === "pause" || onMaxAttempts === "fail") return;
+  throw new UsageError(`the option onMaxAttempts is ${JSON.stringify(onMaxAttempts)}, and must be "pause" or "fail"`);
+}
+
 export function checkOptions(options: StepOptions): void {
   checkNames(options, STEP_OPTIONS);
+  checkChoice(options.onMaxAttempts);
   for (const name of ["attempts", "timeout", "backoff", "backoffMax", "lease"] as const) {
     if (milliseconds(options[name] ?? 1) < 1)
       throw new UsageError(`the option ${name} is ${options[name]}, and must be at least 1`);
@@ -90,6 +96,7 @@ export function checkOptions(options: StepOptions): void {
 /** An activity of a Temporal worker, or a step. */
 export class Activity extends Operation {
   readonly attributes: Init<ScheduleActivityTaskCommandAttributes>;
+  readonly choosesPause: boolean;
 
   constructor(
     run: Run,
@@ -100,6 +107,7 @@ export class Activity extends Operation {
     lease = options.lease,
   ) {
     const backoff = milliseconds(options.backoff ?? 1_000);
+    const onMaxAttempts = options.onMaxAttempts ?? run.host.app.onMaxAttempts;
     const attributes = {
       activityId: id,
       activityType: { name },
@@ -112,11 +120,13 @@ export class Activity extends Operation {
         initialInterval: duration(backoff),
         maximumInterval: duration(Math.max(backoff, milliseconds(options.backoffMax ?? 100_000))),
         maximumAttempts: Math.min(options.attempts ?? 10, 2 ** 31 - 1),
+        nonRetryableErrorTypes: onMaxAttempts && [`RaftoralOnMaxAttempts:${onMaxAttempts}`],
       },
       requestEagerExecution: false,
     };
     super(run, id, { commandType: CommandType.SCHEDULE_ACTIVITY_TASK, scheduleActivityTaskCommandAttributes: attributes });
     this.attributes = attributes;
+    this.choosesPause = onMaxAttempts === "pause";
   }
 
   withdrawal(): Init<Command> {

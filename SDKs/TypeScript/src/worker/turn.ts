@@ -3,7 +3,7 @@
 import { type CallError, ignore, Mismatch, UsageError } from "../errors";
 import { FORMAT, feed } from "../replay/events";
 import { isolated } from "../replay/isolation";
-import { type Operation, Step } from "../replay/operations";
+import { Activity, type Operation, Step } from "../replay/operations";
 import { Run } from "../replay/run";
 import { newFailure } from "../wire/failures";
 import type { Init } from "../wire/protobuf";
@@ -39,6 +39,8 @@ export class Turn {
   private readonly firstId = this.task.history.events[0]?.eventId ?? 1;
   private withdrawn: Operation[] = [];
   private eagerCount = 0;
+  /** The id of a new step that chooses to pause, unless the server is known to offer that. */
+  private pausingId = "";
   private closing?: Init<api.Command>;
 
   constructor(
@@ -61,6 +63,7 @@ export class Turn {
       const isWhole = !task.nextPageToken.length && !client.settings.codec && (this.entry.startedId || this.firstId === 1);
       const events = isWhole ? task.history.events : await this.load();
       const completion = await isolated(() => this.decide(events));
+      if (this.pausingId) await client.requirePauses(`the step ${this.pausingId}`, worker.app.lease);
       const common = runs.cache.countMax && !worker.isStopping ? runs.stickyFields : runs.plainFields;
       const data = await client.seal(COMPLETE, client.encode(COMPLETE, completion, common));
       sent = performance.now();
@@ -123,6 +126,7 @@ export class Turn {
     let openCount = 0;
     let byteCount = 0;
     for (const operation of run.recorded.values()) openCount += Number(operation.isWork);
+    const canPause = this.worker.client.limits.pausesSteps;
     for (const operation of run.unsent) {
       if (!operation.command || (operation.isWork && openCount >= OPEN_WORK_COUNT_MAX)) continue;
       if (byteCount > INPUT_BYTE_COUNT_MAX) completion.forceCreateNewWorkflowTask = true;
@@ -130,6 +134,7 @@ export class Turn {
       openCount += Number(operation.isWork);
       byteCount += operation.inputByteCount;
       if (operation instanceof Step && this.worker.steps.reserve(operation)) this.eagerCount++;
+      if (!canPause && operation instanceof Activity && operation.choosesPause) this.pausingId = operation.id;
       completion.commands.push(operation.command);
       run.unsent.delete(operation);
     }

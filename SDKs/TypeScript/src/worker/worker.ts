@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { App } from "../app";
-import type { Client } from "../client/client";
+import { type Client, CONNECT_MILLISECONDS } from "../client/client";
 import type { Definition } from "../client/definition";
 import { ignore, UsageError } from "../errors";
 import type { ServeOptions } from "../options";
@@ -83,6 +83,7 @@ export class Worker implements Host {
   }
 
   async start(): Promise<void> {
+    if (this.app.onMaxAttempts === "pause") await this.client.requirePauses(`the app '${this.app.queue}'`, CONNECT_MILLISECONDS);
     if (this.isDeployed) for (const definition of this.app.definitions.values()) await definition.declareSchedule(this.client);
     for (const name of this.queues) this.polls.push(new Polls(this, "PollActivityTaskQueue", { name }, this.steps));
     for (const queue of [{ name: this.app.queue }, ...(this.runs.cache.countMax ? [this.stickyQueue] : [])]) {

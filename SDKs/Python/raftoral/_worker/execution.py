@@ -24,16 +24,24 @@ _REASONS = {
     "lost": "the attempt has lost its lease",
     "timeout": "the attempt has timed out",
     "shutdown": "the worker has shut down",
+    "late": "the worker could not begin the attempt within its timeout",
 }
+# The server does not count an attempt whose failure has this source.
+_UNBEGUN_SOURCE = "raftoral/not-begun"
+# An attempt that still waits this long before its timeout is given back, while the server still takes it.
+_RETURN_SECONDS = 1
+Abortion = Literal["cancelled", "lost", "timeout", "shutdown", "late"]
 _emitter_lock = threading.Lock()
 
 
 class Execution:
     step: Step
-    abortion: Literal["cancelled", "lost", "timeout", "shutdown"] | None = None
+    abortion: Abortion | None = None
     runner: asyncio.Task[None] | None = None
     emitter: Emitter | None = None
-    is_in_body = is_renewing = is_lost = False
+    is_in_body = is_renewing = is_lost = is_reported = False
+    # Whether the body or a middleware may have begun.
+    has_begun = False
 
     def __init__(self, steps: "Steps", task: Message, sent: float) -> None:
         self.steps, self.worker, self.task, self.step_id = steps, steps.worker, task, task.activity_id
@@ -45,6 +53,8 @@ class Execution:
         return how.request(task_token=self.task.task_token, **self.worker.sender, **fields)
 
     def found(self, step: Step | BaseException) -> None:
+        if self.is_reported:
+            return None
         if isinstance(step, Step):
             self.step = step
             return self.steps.enqueue(self)
@@ -88,15 +98,12 @@ class Execution:
             if self.abortion:
                 raise asyncio.CancelledError
             self.is_in_body = True
+            self.has_begun = self.worker.has_middleware
             result, request = await call(), self.request(_COMPLETED)
         except (KeyboardInterrupt, SystemExit, GeneratorExit):
             raise
         except BaseException as error:  # noqa: BLE001
-            if self.abortion == "cancelled":
-                return _CANCELLED, self.request(_CANCELLED)
-            if self.abortion:
-                return _FAILED, self.request(_FAILED, failure=ending("Aborted", _REASONS[self.abortion]))
-            return self.failure(error)
+            return self.aborted(self.abortion) if self.abortion else self.failure(error)
         finally:
             self.is_in_body = False
         # Nobody reads the result of a compensation.
@@ -105,14 +112,17 @@ class Execution:
 
     def call_body(self) -> Awaitable[Any]:
         body, args, kwargs = self.step.call
-        return (
-            body(*args, **kwargs)
-            if inspect.iscoroutinefunction(body)
-            else self.call_in_thread(functools.partial(body, *args, **kwargs))
-        )
+        call: Callable[[], Awaitable[Any]] = functools.partial(body, *args, **kwargs)
+        if not inspect.iscoroutinefunction(body):
+            return self.call_in_thread(call)
+        self.note_begin()
+        return call()
+
+    def note_begin(self) -> None:
+        self.has_begun = True
 
     async def call_in_thread(self, body: Callable[[], Any]) -> Any:
-        result = await self.steps.threads.run(body)
+        result = await self.steps.threads.run(body, self.note_begin)
         if not inspect.isawaitable(result):
             return result
         task = asyncio.ensure_future(result)
@@ -125,7 +135,15 @@ class Execution:
         write("attempt %d of %s in %r has failed", self.task.attempt, self.step_id, self.step.run.workflow_id, exc_info=error)
         return _FAILED, self.request(_FAILED, failure=new_failure(error))
 
+    def aborted(self, reason: Abortion) -> tuple[Method, Message]:
+        if reason == "cancelled":
+            return _CANCELLED, self.request(_CANCELLED)
+        return _FAILED, self.request(_FAILED, failure=ending("Aborted", _REASONS[reason]))
+
     def report(self, how: Method, request: Message) -> None:
+        self.is_reported = True
+        if how is _FAILED and not self.has_begun:
+            request.failure.source = _UNBEGUN_SOURCE
         self.worker.channel.send(how, request.SerializeToString(), self.reported)
 
     def reported(self, error: CallError | None, _: Message) -> None:
@@ -140,15 +158,23 @@ class Execution:
             self.emitter = self.emitter or Emitter(self)
         self.emitter.add(values.to_json(value))
 
-    def abort(self, reason: Literal["cancelled", "lost", "timeout", "shutdown"]) -> None:
+    def abort(self, reason: Abortion) -> None:
         if not self.abortion:
             self.abortion = reason
             if self.runner and self.is_in_body:
                 self.runner.cancel()
+            elif not self.runner and not self.is_reported:
+                # Its slot or its history may come only after the worker has gone.
+                self.steps.dequeue(self)
+                self.report(*self.aborted(reason))
 
     def tick(self, now: float) -> None:
-        if now - self.arrived > (self.task.start_to_close_timeout.ToNanoseconds() / 1e9 or float("inf")) + 0.1:
+        timeout = self.task.start_to_close_timeout.ToNanoseconds() / 1e9 or float("inf")
+        if now - self.arrived > timeout + 0.1:
             self.abort("timeout")
+        is_late = not self.has_begun and now - self.arrived > max(timeout - _RETURN_SECONDS, timeout / 2)
+        if is_late and self.worker.client.limits.pauses_steps:
+            self.abort("late")
         if now - max(self.confirmed, 0 if self.is_in_body else self.arrived) > self.lease:
             self.abort("lost")
         if now - self.confirmed >= self.lease / 3 and not self.is_renewing and not self.is_lost:

@@ -41,6 +41,10 @@ class Steps:
         self.waiting.append(execution)
         self.begin_waiting()
 
+    def dequeue(self, execution: Execution) -> None:
+        if execution in self.waiting:
+            self.waiting.remove(execution)
+
     def begin_waiting(self) -> None:
         while self.waiting and self.running_count < self.slot_count:
             self.running_count += 1

@@ -17,8 +17,8 @@ class Threads:
         self.jobs: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         self.count = self.busy_count = 0
 
-    async def run(self, body: Callable[[], Any]) -> Any:
-        """A thread cannot be aborted, so a cancellation waits for the body, whose outcome then counts."""
+    async def run(self, body: Callable[[], Any], on_begin: Callable[[], None]) -> Any:
+        """A thread cannot be aborted, so after `on_begin` a cancellation waits for the body, whose outcome then counts."""
         context, ended = contextvars.copy_context(), asyncio.Event()
         outcome: list[Any] = [None, None]
 
@@ -38,6 +38,7 @@ class Threads:
             if self.busy_count > self.count:
                 self.count += 1
                 threading.Thread(target=self.work, name="raftoral-step", daemon=True).start()
+            on_begin()
             self.jobs.put(job)
             try:
                 await ended.wait()

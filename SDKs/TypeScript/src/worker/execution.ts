@@ -19,7 +19,12 @@ const REASONS = {
   lost: "the attempt has lost its lease",
   timeout: "the attempt has timed out",
   shutdown: "the worker has shut down",
+  late: "the worker could not begin the attempt within its timeout",
 };
+// The server does not count an attempt whose failure has this source.
+const UNBEGUN_SOURCE = "raftoral/not-begun";
+// An attempt that still waits this long before its timeout is given back, while the server still takes it.
+const RETURN_MILLISECONDS = 1_000;
 // A body cannot be stopped. Unless it was cancelled, one that ignores its signal for this long loses its slot.
 const ABORT_MILLISECONDS = 1_000;
 
@@ -38,6 +43,10 @@ export class Execution {
   /** Ends the wait for the body. */
   private abandon?: () => void;
   private abandonAt = Infinity;
+  /** Ends the wait for a slot and for the step's closure. */
+  private stopWaiting?: () => void;
+  /** Whether the body or a middleware may have begun. */
+  private hasBegun = false;
   private hasEnded = false;
   private isRenewing = false;
 
@@ -48,23 +57,23 @@ export class Execution {
     private confirmed: number,
   ) {}
 
-  async perform(step?: Step): Promise<void> {
-    const { client, runs, logger } = this.worker;
+  async perform(known?: Step, slot?: Promise<void>): Promise<void> {
+    const { client, logger } = this.worker;
     const { taskToken } = this.task;
     let name: `RespondActivityTask${"Completed" | "Failed" | "Canceled"}`;
     let data: Buffer;
     try {
-      step ??= await runs.findStep(this.task);
-      const { result, failure } = await this.outcome(step);
+      const step = known && !slot ? known : await this.readyStep(known, slot);
+      const { result, failure } = step ? await this.outcome(step) : this.aborted();
       if (this.emitter) await this.emitter.finish();
       name = result ? "RespondActivityTaskCompleted" : failure ? "RespondActivityTaskFailed" : "RespondActivityTaskCanceled";
       data = await client.seal(name, client.encode(name, { taskToken, result, failure }));
     } catch (error) {
       // Details and causes have not passed the codec. Another worker may have the code of a step that this one lacks.
       const { message, stackTrace, applicationFailureInfo: info } = newFailure(error);
-      const applicationFailureInfo = { type: info?.type, nonRetryable: step && info?.nonRetryable };
+      const applicationFailureInfo = { type: info?.type, nonRetryable: this.hasBegun && info?.nonRetryable };
       name = "RespondActivityTaskFailed";
-      data = client.encode(name, { taskToken, failure: { message, stackTrace, applicationFailureInfo } });
+      data = client.encode(name, { taskToken, failure: { message, stackTrace, source: this.source(), applicationFailureInfo } });
     }
     try {
       await client.channel.send(name, data);
@@ -75,6 +84,25 @@ export class Execution {
 
   toString(): string {
     return `attempt ${this.task.attempt} of ${this.task.activityId} in ${JSON.stringify(this.task.workflowExecution.workflowId)}`;
+  }
+
+  /** None after an abortion, because the slot or the history may come only after the worker has gone. */
+  private readyStep(known?: Step, slot?: Promise<void>): Promise<Step | undefined> {
+    return new Promise((resolve, reject) => {
+      this.stopWaiting = () => resolve(undefined);
+      Promise.resolve(slot)
+        .then(() => known ?? this.worker.runs.findStep(this.task))
+        .then(resolve, reject);
+    });
+  }
+
+  private source(): string | undefined {
+    return this.hasBegun ? undefined : UNBEGUN_SOURCE;
+  }
+
+  private aborted(): Outcome {
+    if (!this.abortion || this.abortion === "cancelled") return {};
+    return { failure: { ...ending("Aborted", REASONS[this.abortion]), source: this.source() } };
   }
 
   private async outcome(step: Step): Promise<Outcome> {
@@ -89,7 +117,7 @@ export class Execution {
       // Nobody reads the result of a compensation.
       return { result: this.worker.checked(pack(step.isCompensation ? undefined : value), "the result") };
     } catch (error) {
-      if (this.abortion) return this.abortion === "cancelled" ? {} : { failure: ending("Aborted", REASONS[this.abortion]) };
+      if (this.abortion) return this.aborted();
       this.worker.logger.warn(`${this} has failed:`, error);
       return { failure: newFailure(error) };
     } finally {
@@ -98,6 +126,7 @@ export class Execution {
   }
 
   private callBody(step: Step): Promise<unknown> {
+    this.hasBegun = true;
     const { worker } = this;
     const { tracing } = worker.client.settings;
     const attempt = new StepAttempt(this, step);
@@ -125,11 +154,15 @@ export class Execution {
     if (!mustWait) this.abandonAt = Math.min(this.abandonAt, performance.now() + ABORT_MILLISECONDS);
     if (this.abortion) return;
     this.abortion = reason;
+    this.stopWaiting?.();
     if (!this.hasEnded) this.controller().abort(new Cancelled(REASONS[reason]));
   }
 
   tick(now: number): void {
-    if (now - this.arrived > (lengthOf(this.task.startToCloseTimeout) || Infinity) + 100) this.abort("timeout");
+    const timeout = lengthOf(this.task.startToCloseTimeout) || Infinity;
+    if (now - this.arrived > timeout + 100) this.abort("timeout");
+    const isLate = !this.hasBegun && now - this.arrived > Math.max(timeout - RETURN_MILLISECONDS, timeout / 2);
+    if (isLate && this.worker.client.limits.pausesSteps) this.abort("late");
     if (now - Math.max(this.confirmed, this.abandon ? 0 : this.arrived) > this.lease) this.abort("lost");
     if (now > this.abandonAt) this.abandon?.();
     if (now - this.confirmed >= this.lease / 3 && !this.isRenewing) this.renew(now);

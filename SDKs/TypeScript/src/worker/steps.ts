@@ -10,7 +10,7 @@ export class Steps {
   readonly attempts = new Set<Execution>();
   reservedCount = 0;
   /** Open polls can bring more than there are slots. These keep their leases while they wait. */
-  private readonly waiting: (() => void)[] = [];
+  private readonly waiting = new Map<Execution, () => void>();
 
   constructor(
     private readonly worker: Worker,
@@ -31,11 +31,18 @@ export class Steps {
 
   async take(task: PollActivityTaskQueueResponse, sent: number, step?: Step): Promise<void> {
     const execution = new Execution(this.worker, task, sent);
-    if (this.attempts.add(execution).size > this.slotCount) await new Promise<void>((resolve) => this.waiting.push(resolve));
-    await execution.perform(step);
+    const mustWait = this.attempts.add(execution).size > this.slotCount;
+    await execution.perform(step, mustWait ? new Promise((resolve) => this.waiting.set(execution, resolve)) : undefined);
     this.attempts.delete(execution);
-    this.waiting.shift()?.();
+    // One that was aborted while it waited has no slot to pass on.
+    if (!this.waiting.delete(execution)) this.passSlot();
     if (this.freeCount() === 1) this.worker.poll();
+  }
+
+  private passSlot(): void {
+    const [next] = this.waiting.keys();
+    this.waiting.get(next)?.();
+    this.waiting.delete(next);
   }
 
   /** Other workers learn of a cancellation by their next heartbeat. */

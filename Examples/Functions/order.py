@@ -4,7 +4,7 @@ import asyncio
 
 import raftoral
 
-app = raftoral.App("orders")
+app = raftoral.App("orders", on_max_attempts="pause")
 
 
 def charge(item: str) -> None:

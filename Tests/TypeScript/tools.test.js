@@ -54,15 +54,12 @@ for (const [body, message] of [
   test(`the helper throws a mistake at once: ${message}`, async (t) => rejects((await served(t, body)).run(), message));
 }
 
-test("the helper throws for a pause that no timer ends", async (t) => {
+test("the helper skips through a pause to the next deadline", async (t) => {
   const ship = (ctx) => ctx.step("ship", () => Promise.reject(new Error("no carrier")), { attempts: 3, onMaxAttempts: "pause" });
   const body = (ctx, span) => (span ? ctx.race([ship(ctx), ctx.sleep(span)]) : ship(ctx));
-  const { fn, run } = await served(t, body, { logger: { ...console, warn() {} } });
+  const { run } = await served(t, body, { logger: { ...console, warn() {} } });
   equal(await run("3d"), undefined);
-  const handle = await fn.start();
-  await rejects(handle.result(), /ship#1 is paused.*no carrier/);
-  await handle.cancel();
-  await rejects(handle.result(), { type: "Cancelled" });
+  await rejects(run(), { type: "TimedOut" });
 });
 
 test("a race takes only one of two waiting signals, and its loser compensates first", async (t) => {

@@ -1,6 +1,7 @@
 """What only the Python SDK has: its fixture, its types, and OpenTelemetry."""
 
 import asyncio
+import contextlib
 import dataclasses
 import subprocess
 import sys
@@ -54,25 +55,19 @@ def test_the_fixture_skips_time_and_replaces_steps(durable):
         run.result()
 
 
-def test_the_fixture_raises_for_a_pause_that_no_timer_ends(durable):
+def test_the_fixture_skips_through_a_pause_to_the_next_deadline(durable):
     pausing = raftoral.App("pausing", on_max_attempts="pause")
 
     @pausing.function
     async def ship(ctx, days):
-        await asyncio.wait_for(ctx.step(int, "no carrier"), days and days * 86_400)
-
-    @pausing.function
-    async def order(ctx, days):
-        await ctx.child(ship, days)
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(ctx.options(attempts=2).step(int, "no carrier"), days and days * 86_400)
+        return "given up"
 
     client = durable(pausing)
+    assert client.start(ship, 3).result() == "given up"
     with pytest.raises(raftoral.RunFailed, match="TimedOut"):
-        client.start(order, 3).result()
-    with pytest.raises(raftoral.UsageError, match="int#1 is paused.*no carrier"):
-        (run := client.start(order, None)).result()
-    run.cancel()
-    with pytest.raises(raftoral.RunFailed, match="Cancelled"):
-        run.result()
+        client.start(ship, None).result()
 
 
 def test_a_misspelt_choice_is_refused():

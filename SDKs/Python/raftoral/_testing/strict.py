@@ -17,7 +17,6 @@ from .._wire.messages import Duration, Message, Method, duration
 from .._wire.settings import Settings
 from .._worker.attempt import Attempt
 from .._worker.worker import ServeOptions, Worker
-from .pauses import refuse_pause
 
 _SERVICE = "temporal.api.testservice.v1.TestService"
 _LOCK, _UNLOCK, _SLEEP = (Method(name, _SERVICE) for name in ("LockTimeSkipping", "UnlockTimeSkipping", "Sleep"))
@@ -64,18 +63,16 @@ class StrictClient(Client):
         super().__init__(settings)
         self.mistake, self.waiting_count, self.clock = mistake, 0, asyncio.Lock()
 
-    async def guarded(self, *rivals: Awaitable[Message]) -> Message:
-        """The outcome of the first one that ends."""
-        tasks = [asyncio.ensure_future(work) for work in rivals]
+    async def guarded(self, work: Awaitable[Message]) -> Message:
+        task = asyncio.ensure_future(work)
         try:
-            await asyncio.wait([*tasks, self.mistake], return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait([task, self.mistake], return_when=asyncio.FIRST_COMPLETED)
             if self.mistake.done():
                 vars(self.mistake.result())["_was_raised"] = True
                 raise self.mistake.result()
-            return next(task for task in tasks if task.done()).result()
+            return task.result()
         finally:
-            for task in tasks:
-                task.cancel()
+            task.cancel()
 
     async def count_waiter(self, change: int) -> None:
         async with self.clock:
@@ -90,7 +87,7 @@ class StrictClient(Client):
             return await self.guarded(super().wait(name, **fields))
         try:
             await self.count_waiter(1)
-            return await self.guarded(super().wait(name, **fields), refuse_pause(self, fields["execution"]))
+            return await self.guarded(super().wait(name, **fields))
         finally:
             await self.count_waiter(-1)
 

@@ -12,7 +12,6 @@ import { duration } from "../wire/durations";
 import type { Init } from "../wire/protobuf";
 import type { Settings } from "../wire/settings";
 import { Worker } from "../worker/worker";
-import { refusePause } from "./pauses";
 
 let watcherCount = 0;
 let restorers: (() => void)[] = [];
@@ -95,14 +94,10 @@ export class StrictClient extends Client {
   async wait<N extends MethodName>(name: N, request: Init<RequestOf<N>>, signal?: AbortSignal): Promise<AnswerOf<N>> {
     // Only the wait for a result skips time. A test that reads a stream may be about to answer it.
     const skips = "historyEventFilterType" in request;
-    const ended = new AbortController();
     try {
       if (skips && !this.waitingCount++) await this.setClock("UnlockTimeSkipping");
-      const { execution } = request as Init<RequestOf<"GetWorkflowExecutionHistory">>;
-      const rivals = skips ? [refusePause(this, ended.signal, execution)] : [];
-      return await this.mistakes.guard(Promise.race([super.wait(name, request, signal), ...rivals]));
+      return await this.mistakes.guard(super.wait(name, request, signal));
     } finally {
-      ended.abort();
       if (skips && !--this.waitingCount) await this.setClock("LockTimeSkipping");
     }
   }

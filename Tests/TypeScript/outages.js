@@ -59,7 +59,7 @@ app.function("dated", async (ctx) => {
 
 app.function("overdue", (ctx) =>
   ctx
-    .step("sleep", ({ signal }) => sleep(3_600_000, undefined, { signal }), { attempts: 1, timeout: 500 })
+    .step("sleep", (attempt) => sleep(3_600_000, write(attempt, "sleep")), { attempts: 1, lease: "4s" })
     .catch((error) => error instanceof StepFailed && error.type),
 );
 

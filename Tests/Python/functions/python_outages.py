@@ -78,8 +78,12 @@ async def dated(ctx):
 
 @app.function
 async def overdue(ctx):
+    async def sleep():
+        write("sleep")
+        await asyncio.sleep(3600)
+
     try:
-        await ctx.options(attempts=1, timeout=0.5).step(asyncio.sleep, 3600)
+        await ctx.options(attempts=1, lease=4).step(sleep)
     except raftoral.StepFailed as error:
         return error.type
 

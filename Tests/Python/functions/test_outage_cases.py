@@ -1,8 +1,10 @@
 """Conformance cases: steps that pause when their attempts are used up, and the answers of an operator."""
 
 import asyncio
+import json
 import re
 import shlex
+import signal
 from datetime import timedelta
 
 import pytest
@@ -52,15 +54,10 @@ def test_the_choice_of_a_step_wins_over_that_of_its_app_and_answers_reach_the_co
     failure(run := site.start("chooses", "fail"))
     assert choices(site, run) == [["RaftoralOnMaxAttempts:pause"], ["RaftoralOnMaxAttempts:fail"]]
 
-    completed, retried, overdue = site.start("dated"), site.start("dated"), site.start("overdue")
+    completed, retried = site.start("dated"), site.start("dated")
     await_pause(site, completed)
     site.command("step", "complete", completed.id, "--result", '"1999-12-31"')
     assert result(completed) == 1999
-
-    await_pause(site, overdue, "sleep#1", 1)
-    pause_id = re.search(r'"pause_?id": *"?(\d+)', site.command("step", "list", "--workflow", overdue.id, "--json"), re.IGNORECASE)[1]
-    site.command("step", "fail", overdue.id, "--pause", pause_id)
-    assert result(overdue) == "TimedOut"
 
     await_pause(site, retried)
     site.open_gate("up")
@@ -70,7 +67,20 @@ def test_the_choice_of_a_step_wins_over_that_of_its_app_and_answers_reach_the_co
 
     site.command("export", "--query", f"TaskQueue = '{site.queue}'", "--out", site.folder / "runs.jsonl")
     replay = site.worker(choice="pause", replay="runs.jsonl")
-    assert (replay.wait(), replay.out.text.strip()) == (0, "4")
+    assert (replay.wait(), replay.out.text.strip()) == (0, "3")
+
+
+@pytest.mark.variant
+def test_a_step_that_an_operator_fails_after_a_timeout_reaches_the_code(site):
+    frozen = site.worker(choice="pause")
+    overdue = site.start("overdue")
+    site.await_effect("sleep")
+    frozen.send(signal.SIGSTOP)
+    site.worker(choice="pause")
+    await_pause(site, overdue, "sleep#1", 1)
+    [listed] = json.loads(site.command("step", "list", "--workflow", overdue.id, "--output", "json"))["steps"]
+    site.command("step", "fail", overdue.id, "--pause", str(listed["pauseID"]))
+    assert result(overdue) == "TimedOut"
 
 
 def test_a_cancellation_ends_the_pause_of_a_step_and_never_that_of_a_compensation(site):

@@ -7,8 +7,23 @@ interface BulkKind {
   text: string;
   fields?: Field[];
   flags?: (values: Values) => Flags;
-  /** A pause has none, because Temporal's API has no such job. */
+  /** A pause and an answer have none, because Temporal's API has no such jobs. */
   operation?: (values: Values) => Requests["StartBatchOperation"];
+  answer?: StepAnswer;
+}
+
+/** An answer to a step that has used up its attempts. */
+interface StepAnswer {
+  verb: string;
+  /** Of the API, and of `raftoral step`. */
+  word: "retry" | "complete" | "fail";
+  fields: Field[];
+  /** Continues "The step". */
+  effect: string;
+  /** Follows "Find out whether it has acted." */
+  risk: string;
+  done: string;
+  isFinal?: boolean;
 }
 
 /** The run that an action is about. */

@@ -48,6 +48,7 @@ type NodeReport = Raftoral.NodeReport;
 type OperationInfo = Temporal.nexus.NexusOperationExecutionListInfo;
 type Outcome = Temporal.update.Outcome;
 type Overview = Calls["GetOverview"];
+type PausedStep = Raftoral.PausedStep;
 type Payload = Temporal.common.Payload;
 type Payloads = Temporal.common.Payloads;
 type PendingActivity = Temporal.workflow.PendingActivityInfo;

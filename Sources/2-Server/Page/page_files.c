@@ -147,6 +147,10 @@ static const uint8_t file_parts_js[] = {
 #embed "files/parts.js"
 };
 
+static const uint8_t file_paused_steps_js[] = {
+#embed "files/paused-steps.js"
+};
+
 static const uint8_t file_payloads_js[] = {
 #embed "files/payloads.js"
 };
@@ -201,6 +205,10 @@ static const uint8_t file_standalone_search_js[] = {
 
 static const uint8_t file_start_js[] = {
 #embed "files/start.js"
+};
+
+static const uint8_t file_step_answers_js[] = {
+#embed "files/step-answers.js"
 };
 
 static const uint8_t file_steps_js[] = {
@@ -276,6 +284,7 @@ static const raftoral_page_file files[] = {
     {"operations.js", file_operations_js, sizeof file_operations_js},
     {"overview.js", file_overview_js, sizeof file_overview_js},
     {"parts.js", file_parts_js, sizeof file_parts_js},
+    {"paused-steps.js", file_paused_steps_js, sizeof file_paused_steps_js},
     {"payloads.js", file_payloads_js, sizeof file_payloads_js},
     {"place.js", file_place_js, sizeof file_place_js},
     {"problems.js", file_problems_js, sizeof file_problems_js},
@@ -290,6 +299,7 @@ static const raftoral_page_file files[] = {
     {"sign-in.js", file_sign_in_js, sizeof file_sign_in_js},
     {"standalone-search.js", file_standalone_search_js, sizeof file_standalone_search_js},
     {"start.js", file_start_js, sizeof file_start_js},
+    {"step-answers.js", file_step_answers_js, sizeof file_step_answers_js},
     {"steps.js", file_steps_js, sizeof file_steps_js},
     {"tab-lock.js", file_tab_lock_js, sizeof file_tab_lock_js},
     {"timeline.js", file_timeline_js, sizeof file_timeline_js},

@@ -8,6 +8,7 @@ export const SERVICES = /** @type {const} */ ({
   "raftoral.DiagnosisService": ["GetOverview", "GetWaits", "ListQueues", "ResendCallbacks", "GetFailures", "SearchWorkflows"],
   "raftoral.RepairService": ["PlanRepair", "RepairRun", "PlanBatchRepair", "StartBatchRepair", "StartBatchPause", "SelectBatchRuns"],
   "raftoral.SignInService": ["GetSignIn", "BeginSignIn", "FinishSignIn", "SignOut"],
+  "raftoral.StepService": ["GetPausedSteps", "AnswerStep", "StartBatchAnswer"],
   "raftoral.WorkflowService": ["ListLimits", "SetLimit", "GetNamespaceUsage", "SetNamespaceLimits"],
   "temporal.api.operatorservice.v1.OperatorService":
     ["ListSearchAttributes", "ListNexusEndpoints", "CreateNexusEndpoint", "UpdateNexusEndpoint", "DeleteNexusEndpoint"],

@@ -25,8 +25,9 @@ function row(job) {
   const [total, done, failed] = [job.totalOperationCount, job.completeOperationCount, job.failureOperationCount].map(int);
   const word = words(job.state, "STATE");
   const list = /(TERMINATE|CANCEL|DELETE)_ACTIVITY/.test(job.operationType ?? "") ? "activities" : "workflows";
-  // Temporal's API has no type for a job that pauses activities.
-  const title = capital(words(job.operationType, "TYPE")).replace("Update activity options", "Pause or update activities");
+  // Temporal's API has no type for a job that pauses activities, or that answers paused steps.
+  const title = capital(words(job.operationType, "TYPE")).replace("Update activity options", "Pause or update activities")
+    .replace("Unpause activity", "Answer steps or unpause activities");
   const share = word === "completed" ? 1 : (done + failed) / (total || 1);
   return h("li.problem.job", { key: jobId },
     word === "running" ? state("open", "Running")

@@ -5,14 +5,31 @@ import { Lookup, openJob, scope, selectRuns, within } from "./batch-dialog.js";
 import { command, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
 import { int, plural } from "./format.js";
+import { link } from "./parts.js";
 import { splitArguments, toPayloads } from "./payloads.js";
 import { resetMany } from "./reset.js";
-import { route } from "./visit.js";
+import { ANSWERS, resultPayload, resultText } from "./step-answers.js";
+import { href, route } from "./visit.js";
 
 /** @param {Values} values @returns {Pick<Temporal.batch.BatchOperationUnpauseActivities, "identity" | "type" | "matchAll">} */
 const activities = ({ type }) => (type ? { identity, type } : { identity, matchAll: true });
 
 const options = optionForm();
+
+/** @param {StepAnswer} answer @returns {[string, BulkKind]} */
+const answerKind = (answer) => [`${answer.verb} steps`, {
+  title: `${answer.verb} paused steps`,
+  word: `${answer.word}-steps`,
+  text: `Each step that has used up its attempts ${answer.effect}`,
+  fields: answer.fields,
+  flags: (values) => ({ result: resultText(values) }),
+  answer,
+}];
+
+/** @param {string} ns */
+const skippedSteps = (ns) => h("p", "Steps with a single attempt are skipped, because they may have acted, and the job counts ",
+  "their runs as failed. Answer each on the page of its run: see ",
+  link(href("workflows", { q: "RaftoralWaitReason = 'StepInDoubt'", ns }), "the runs that wait for one"), ".");
 
 /** @type {Record<string, BulkKind>} */
 const KINDS = {
@@ -24,6 +41,7 @@ const KINDS = {
     flags: ({ name, input }) => ({ signal: name, input: splitArguments(input) }),
     operation: ({ name, input }) => ({ signalOperation: { signal: name, input: toPayloads(input), identity } }),
   },
+  ...Object.fromEntries(ANSWERS.map(answerKind)),
   "Retry now": {
     title: "Retry activities now",
     word: "reset-activities",
@@ -39,7 +57,7 @@ const KINDS = {
   Unpause: {
     title: "Unpause activities",
     word: "unpause-activities",
-    text: "The paused activities of these workflows continue.",
+    text: "The paused activities of these workflows continue. Steps that have used up several attempts get them again.",
     operation: (values) => ({ unpauseActivitiesOperation: activities(values) }),
   },
   "Change options": {
@@ -69,23 +87,27 @@ const KINDS = {
 export const BULK_VERBS = Object.keys(KINDS).flatMap((verb) => (verb === "Terminate" ? ["Reset", verb] : verb));
 
 /** @param {string} verb */
-export const isFinal = (verb) => verb === "Terminate";
+export const isFinal = (verb) => verb === "Terminate" || Boolean(KINDS[verb]?.answer?.isFinal);
 
 /** @param {string} verb @param {string} filter @param {Strings<"namespace" | "activityType">} problem */
 export function bulk(verb, filter, { namespace = route().namespace, activityType } = {}) {
   const query = filter || "WorkflowId IS NOT NULL";
   if (verb === "Reset") return resetMany(query, namespace);
-  const { title, text, word, fields = [], flags, operation } = KINDS[verb];
+  const { title, text, word, fields = [], flags, operation, answer } = KINDS[verb];
   const counts = new Lookup(() => selectRuns(query, namespace));
   const total = () => int(counts.get({}).answer?.count);
   /** @type {Field} */
   const typeField = { name: "type", label: "Activity type", value: activityType, hint: "All types", isOptional: true };
+  // A result fits only one kind of step.
+  const nameField = { ...typeField, label: "Step name", hint: "All steps",
+    ...(answer?.word === "complete" && { hint: "", isOptional: false }) };
   return openAction({
     title, text, namespace,
     isFinal: isFinal(verb),
     verb: verb === "Cancel" ? title : verb,
-    fields: [...(word.endsWith("-activities") ? [typeField] : []), ...fields, REASON],
-    preview: () => counts.get({}).status ?? h("div.plan", scope(plural(total(), "running workflow"), namespace)),
+    fields: [...(answer ? [nameField] : word.endsWith("-activities") ? [typeField] : []), ...fields, REASON],
+    preview: () => counts.get({}).status ?? h("div.plan", scope(plural(total(), "running workflow"), namespace),
+      answer && skippedSteps(namespace)),
     isReady: () => total() > 0,
     command: (values) => command("raftoral batch start",
       { query, "activity-type": values.type, ...flags?.(values), reason: values.reason, expect: counts.get({}).answer?.digest,
@@ -93,8 +115,10 @@ export function bulk(verb, filter, { namespace = route().namespace, activityType
     async perform(values, jobId) {
       const { reason, type } = values;
       const bound = within(query, counts.get({}).answer);
+      const job = { namespace, jobId, query: bound, reason, activityType: type, identity };
       if (operation) await send("StartBatchOperation", { namespace, jobId, visibilityQuery: bound, reason, ...operation(values) });
-      else await send("StartBatchPause", { namespace, jobId, query: bound, reason, activityType: type, identity });
+      else if (!answer) await send("StartBatchPause", job);
+      else await send("StartBatchAnswer", { ...job, answer: answer.word, result: await resultPayload(values, namespace) });
       return openJob(jobId, namespace);
     },
   });

@@ -45,7 +45,7 @@ export class NoCommand extends Error {}
 /** @param {string} program with its subcommands @param {Flags} flags @param {...string} names the arguments */
 export function command(program, flags, ...names) {
   const namespace = String(flags.namespace || route().namespace);
-  if (codecOf(namespace) && [flags.input, flags.memo, flags.summary, flags.details].flat().some(Boolean)) {
+  if (codecOf(namespace) && [flags.input, flags.result, flags.memo, flags.summary, flags.details].flat().some(Boolean)) {
     throw new NoCommand("The codec server encodes what you enter here. A raftoral command would send it unencoded.");
   }
   // Some commands keep only the last of several --input.

@@ -28,6 +28,7 @@ const EXAMPLES = {
   "Slow runs": "ExecutionDuration > '5m'",
   "No children": "ParentWorkflowId IS NULL",
   "Wait reason": "RaftoralWaitReason = 'Signal'",
+  "Paused steps": "RaftoralWaitReason IN ('StepPaused', 'StepInDoubt')",
   "Two conditions": "HistoryLength > 1000 AND CloseTime IS NULL",
 };
 

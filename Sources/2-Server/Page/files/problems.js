@@ -41,6 +41,16 @@ export const failureRemedy = ({ query, namespace = route().namespace }) => !isDo
   actionButton("Retry from the failed step…", async () => (await import("./reset.js")).resetMany(query, namespace, true), "", namespace);
 
 /**
+ * How a step that has failed its run could have waited instead.
+ * @param {Raftoral.RunFailure | undefined} failure @param {string} namespace
+ */
+export const adviceToPause = (failure, namespace = route().namespace) => failure?.hasUsedUpAttempts &&
+  h("p.advice", "The step has used up its attempts. To let such steps wait instead, choose ", h("code", 'on_max_attempts="pause"'),
+    " in the app, or run ",
+    // The namespace is this command's argument, and `command` adds no flag for the default one.
+    h("code", command("raftoral namespace update", { "on-max-attempts": "pause", namespace: "default" }, namespace)));
+
+/**
  * The buttons that help with a problem.
  * @param {Problem} problem
  */
@@ -52,11 +62,17 @@ export function remedies(problem) {
   const batch = (verb, label = verb) =>
     !problem.isOfActivities && actionButton(label, async () => (await import("./bulk.js")).bulk(verb, query, problem), "", ns);
   if (isDown() || /MESSAGE_LIMIT|HELD|OTHER_SHARD|REASON_LOST/.test(reason)) return null;
+  if (reason === "WAIT_REASON_STEP_PAUSED") return ["Retry steps", "Complete steps", "Fail steps"].map((verb) => batch(verb, `${verb}…`));
+  // Each single attempt needs its own answer.
+  if (reason === "WAIT_REASON_STEP_IN_DOUBT") return route().view !== "workflows" && see("See runs", "workflows", { q: query });
   if (cause === "non-determinism") return batch("Reset", "Reset…");
   if (taskQueue === FUNCTION_QUEUE) return null;
   if (scheduleId) return see("See schedule", "schedules", { id: scheduleId });
   if (reason === "WAIT_REASON_CALLBACK_LOST") return [webhookButton("Send again", problem, false), webhookButton("Dismiss", problem, true)];
-  if (reason === "WAIT_REASON_ACTIVITY_FAILS") return [batch("Retry now"), batch("Pause"), batch("Change options")];
+  // Retries do not help while workers cannot begin a step. Its queue shows their builds.
+  if (reason === "WAIT_REASON_ACTIVITY_FAILS" && cause !== "not begun") {
+    return [batch("Retry now"), batch("Pause"), batch("Change options")];
+  }
   if (reason === "WAIT_REASON_QUOTA") return see("See quotas", "namespace");
   if (/OPERATION|HANDLER/.test(reason)) return see("See endpoints", "endpoints");
   return reason !== "WAIT_REASON_WORKFLOW_TASK_FAILS" && taskQueue && see("See queue", "queues", { name: taskQueue });
@@ -83,7 +99,7 @@ export function failureRow(group) {
   return h("li.problem", { key: runs },
     h("a.count.failed", { href: runs, class: int(total) > 999 && "large", "aria-label": plural(total, "failed workflow") },
       group.isEstimate && "~", count(total)),
-    h("div", explanation(newest.summary, isSingle ? run : runs), messageList(group),
+    h("div", explanation(newest.summary, isSingle ? run : runs), messageList(group), adviceToPause(newest, ns),
       h("p.meta", namespaceTag(ns), dotted(
         [!isSingle && "newest: ", id(newest.workflowId, run)],
         name(group.workflowType),

@@ -7,15 +7,17 @@ import { h } from "./dom.js";
 import { count, duration, int, moment, now, quote, words } from "./format.js";
 import { button, dotted, explanation, id, link, menu, name, runState, when } from "./parts.js";
 import { failureText } from "./payloads.js";
+import { adviceToPause } from "./problems.js";
 import { reset } from "./reset.js";
 import { attributesOf, mainFailure, metadataText } from "./steps.js";
-import { activityLimits } from "./timeline.js";
+import { activityLimits, awaitsAnswer } from "./timeline.js";
 import { href, runHref } from "./visit.js";
 
 /** @param {Execution} run @param {PendingActivity | undefined} activity */
 export function activityButtons(run, activity) {
   if (!activity) return null;
-  const verbs = activity.paused ? ["Unpause"] : int(activity.attempt) > 1 ? ["Retry now", "Pause"] : ["Pause"];
+  const verbs = awaitsAnswer(activity) ? [] : activity.paused ? ["Unpause"]
+    : int(activity.attempt) > 1 ? ["Retry now", "Pause"] : ["Pause"];
   return [verbs.map((verb) => actionButton(verb, () => actions.controlActivity(verb, run, activity))),
     actionButton("Change options", () => changeActivityOptions({ ...run, activityId: activity.activityId }, activity.activityOptions))];
 }
@@ -36,7 +38,8 @@ function waitButtons(state, wait) {
     repair,
     // A run that has never completed a task may have a misspelt type or queue.
     isWhole && !subject.resetPoints.length && /NO_WORKER|TASK_FAILS/.test(wait.reason ?? "") && startAgainButton(state),
-    /NO_WORKER|BACKLOG/.test(wait.reason ?? "") && h("a.button", { href: href("queues", { name: wait.taskQueue }) }, "See queue"),
+    (/NO_WORKER|BACKLOG/.test(wait.reason ?? "") || wait.query?.endsWith(" = 'not begun'")) &&
+      h("a.button", { href: href("queues", { name: wait.taskQueue }) }, "See queue"),
   ];
 }
 
@@ -60,7 +63,8 @@ const nextRunId = ({ history, description }) =>
   attributesOf((history.end && history.events.at(-1)) ?? {}).newExecutionRunId ?? description.workflowExtendedInfo?.resetRunId;
 
 /** @param {RunState} state @param {Raftoral.RunFailure} failure */
-function failureNotice(state, { summary, query }) {
+function failureNotice(state, failure) {
+  const { summary, query } = failure;
   const { subject, history, isWhole } = state;
   const runId = nextRunId(state);
   const cause = mainFailure(history.end?.failure);
@@ -68,7 +72,7 @@ function failureNotice(state, { summary, query }) {
     // The server cannot read an encrypted message, whereas the browser may have a codec server.
     h("div", explanation(cause?.encodedAttributes ? failureText(cause) : summary),
       runId ? h("p", "A newer run has continued this workflow.")
-        : query && h("p.meta", link(href("workflows", { q: query }), "all runs with this failure"))),
+        : [adviceToPause(failure), query && h("p.meta", link(href("workflows", { q: query }), "all runs with this failure"))]),
     h("div.buttons", runId ? h("a.button", { href: runHref({ ...subject.run, runId }) }, "Open the newer run")
       : isWhole && actionButton("Retry from the failed step…", () => reset(subject))));
 }

@@ -7,6 +7,7 @@ import { eventList } from "./events.js";
 import { bytes, count, duration, int, plural, span, words } from "./format.js";
 import { missingRun } from "./missing-run.js";
 import { button, code, dotted, facts, failure, id, link, muted, payloads, stamp } from "./parts.js";
+import { PausedSteps } from "./paused-steps.js";
 import { fieldsText, listText } from "./payloads.js";
 import { reset } from "./reset.js";
 import { activityButtons, runHeader } from "./run-header.js";
@@ -131,9 +132,10 @@ function watchChildren(visit, folds) {
 /**
  * Keeps a run up to date, and returns what gives its state.
  * @param {import("./visit.js").Visit} visit @param {Execution} execution @param {History} history
+ * @param {PausedSteps} pausedSteps
  * @returns {() => RunState | "missing" | undefined}
  */
-function watchRun(visit, execution, history) {
+function watchRun(visit, execution, history, pausedSteps) {
   /** @type {Partial<RunState>} */
   const known = {};
   let isMissing = false;
@@ -148,6 +150,7 @@ function watchRun(visit, execution, history) {
     known.description = answer;
     const runIds = [execution.runId ?? ""];
     known.wait = info?.closeTime ? undefined : (await visit.call("GetWaits", { runIds })).waits?.[0];
+    await pausedSteps.load(info?.closeTime ? {} : answer);
     if (hasFailed(info)) known.failure ??= (await visit.call("GetFailures", { runIds })).failures?.[0];
   });
   return () => {
@@ -169,7 +172,9 @@ export function run(visit) {
   const execution = { workflowId: visit.parameter("id"), runId: visit.parameter("run") };
   visit.title = visit.parameter("id");
   const [history, folds] = [new History(), new Folds()];
-  const [currentState, childSteps, events] = [watchRun(visit, execution, history), watchChildren(visit, folds), eventList(history)];
+  const pausedSteps = new PausedSteps(visit, execution);
+  const currentState = watchRun(visit, execution, history, pausedSteps);
+  const [childSteps, events] = [watchChildren(visit, folds), eventList(history)];
   /** @type {(() => Child) | undefined} */
   let missing;
   let search = "";
@@ -199,6 +204,7 @@ export function run(visit) {
       isWhole && Boolean(step.taskEventId) && actionButton("Reset to here…", () => reset(subject, step.taskEventId)))];
     return [
       runHeader(state),
+      pausedSteps.draw(),
       outcome(history),
       h("div.toolbar", h("div.chips", tab(false, "Timeline"), tab(true, "Events")),
         !isWhole && muted(`Loading ${count(history.events.length)} of ${plural(info.historyLength, "event")}…`),

@@ -25,14 +25,22 @@ const searchText = (step) => [step.name, step.note, metadataText(step.summary), 
 const isRunning = ({ state: found }) => found !== "PENDING_ACTIVITY_STATE_SCHEDULED" && found !== "PENDING_ACTIVITY_STATE_PAUSED";
 
 /**
+ * It has used up its attempts, and is paused until an operator answers.
+ * @param {PendingActivity} activity
+ */
+export const awaitsAnswer = ({ pauseInfo }) => pauseInfo?.manual?.identity === "raftoral/attempts-used-up";
+
+/**
  * "attempt 2 of 5", and the timeouts that apply to an open activity.
  * @param {PendingActivity} activity @returns {Child[]}
  */
 export function activityLimits(activity) {
   const { attempt = 1, maximumAttempts, activityOptions, lastStartedTime, expirationTime } = activity;
   const timeout = span(activityOptions?.startToCloseTimeout);
+  // The numbers of the attempts continue after a paused step is retried.
+  const limit = !maximumAttempts ? " of unlimited" : attempt > maximumAttempts ? "" : ` of ${count(maximumAttempts)}`;
   return [
-    `attempt ${count(attempt)} of ${maximumAttempts ? count(maximumAttempts) : "unlimited"}`,
+    awaitsAnswer(activity) ? `paused after ${plural(attempt, "attempt")}` : `attempt ${count(attempt)}${limit}`,
     timeout > 0 && [`timeout ${duration(timeout)}`,
       isRunning(activity) && ` (${duration(moment(lastStartedTime) + timeout - now())} left)`],
     moment(expirationTime) > now() && ["gives up ", when(expirationTime)],
@@ -99,7 +107,8 @@ function withProgress(step, pending) {
   if (!pending) return step;
   const { attempt = 1, lastFailure, paused } = pending;
   const isStarted = isRunning(pending);
-  return { ...step, pending, attempt, lastFailure, tone: lastFailure && !paused ? "stuck" : "open", worker: pending.lastWorkerIdentity,
+  const isStuck = lastFailure && (!paused || awaitsAnswer(pending));
+  return { ...step, pending, attempt, lastFailure, tone: isStuck ? "stuck" : "open", worker: pending.lastWorkerIdentity,
     options: pending.activityOptions ?? step.options, queue: pending.activityOptions?.taskQueue?.name ?? step.queue,
     began: (isStarted && moment(pending.lastStartedTime)) || undefined,
     note: paused ? "paused" : isStarted ? step.note : `waiting for ${attempt > 1 ? "its next attempt" : "a worker"}` };

@@ -9,7 +9,7 @@ import { BUILT_IN_COLUMNS, runTable } from "./list-table.js";
 import { button, dotted, empty, explanation, heading, link, muted } from "./parts.js";
 import { payloadValue } from "./payloads.js";
 import { kept } from "./place.js";
-import { failureRemedy, remedies } from "./problems.js";
+import { adviceToPause, failureRemedy, remedies } from "./problems.js";
 import { href, shared } from "./visit.js";
 
 const STATUSES = {
@@ -25,6 +25,19 @@ let jobs;
 /** @type {Promise<void> | undefined} */
 let loadingJobs;
 
+/**
+ * Whether a job fits the selected runs, as far as their wait reasons tell.
+ * @param {RunList} list @param {string} verb
+ */
+function fitsWaits({ isAllSelected, selected, waits }, verb) {
+  const reasons = [...selected].map((run) => waits.get(run)?.reason ?? "");
+  if (/^(Retry now|Unpause)$/.test(verb)) return isAllSelected || !reasons.every((reason) => reason.startsWith("WAIT_REASON_STEP_"));
+  if (!verb.endsWith(" steps")) return true;
+  // Runs on further pages may have paused steps.
+  const others = (isAllSelected && shared.overview?.problems?.map(({ reason }) => reason)) || [];
+  return [...reasons, ...others].includes("WAIT_REASON_STEP_PAUSED");
+}
+
 /** @param {RunList} list */
 function selection(list) {
   if (!loadingJobs) loadingJobs = import("./bulk.js").then((module) => (jobs = module)).then(shared.draw, shared.report);
@@ -36,7 +49,7 @@ function selection(list) {
     h("strong", `${count(list.isAllSelected ? total : list.selected.size)} selected`),
     !list.isAllSelected && total > list.selected.size &&
       button(`Select all ${count(total)}`, () => (list.isAllSelected = true), { class: "plain" }),
-    h("div.buttons", jobs?.BULK_VERBS.map((verb) => (!haveEnded || verb === "Reset") &&
+    h("div.buttons", jobs?.BULK_VERBS.map((verb) => (!haveEnded || verb === "Reset") && fitsWaits(list, verb) &&
       actionButton(verb, () => jobs?.bulk(verb, query()), jobs?.isFinal(verb) ? "danger" : ""))));
 }
 
@@ -88,7 +101,10 @@ const nothing = (list, hints) => (list.query ? empty("No workflow matches",
  */
 function problemNotice(filter) {
   const group = shared.overview?.failures?.find((found) => found.query === filter);
-  if (group) return h("div.notice.stuck", h("div", explanation(group.newest?.summary)), h("div.buttons", failureRemedy(group)));
+  if (group) {
+    return h("div.notice.stuck", h("div", explanation(group.newest?.summary), adviceToPause(group.newest)),
+      h("div.buttons", failureRemedy(group)));
+  }
   const problem = shared.overview?.problems?.find((found) => found.query === filter && !found.isOfActivities && !found.isOfOperations);
   return problem &&
     h("div.notice.stuck", h("div", explanation(problem.summary), h("p", problem.remedy)), h("div.buttons", remedies(problem)));

@@ -20,6 +20,7 @@ from harness.measure import PROGRAMS, ROOT, add_rows, field, print_circumstances
 from harness.nodes import SMALL, Failed, Grown, Node, build_grow, free_port, run
 
 from storage import growth_disk, growth_queues
+from storage.growth_pauses import pauses
 from storage.growth_schedules import schedules
 
 MEBIBYTES_MAX = 1280
@@ -310,7 +311,7 @@ ROWS: dict[str, tuple[Callable[[Growth], None], int]] = {
     "overview": (Growth.overview, 3), "started": (Growth.started, 12), "entities": (Growth.entities, 7), "lists": (Growth.lists, 5),
     "disk": (growth_disk.disk, 4), "written": (growth_disk.written, 3), "cold": (growth_disk.cold, 3),
     "turns": (Growth.turns, 2), "retention": (Growth.retention, 5), "rates": (Growth.rates, 1), "large": (Growth.large, 44),
-    "fairness": (growth_queues.fairness, 3), "batch": (growth_queues.batch, 1),
+    "fairness": (growth_queues.fairness, 3), "batch": (growth_queues.batch, 1), "pauses": (pauses, 1),
     "schedules": (schedules, 1), "activities": (Growth.activities, 4),
 }  # fmt: skip
 

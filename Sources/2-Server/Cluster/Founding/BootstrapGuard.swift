@@ -127,8 +127,8 @@ final class BootstrapGuard {
             "This node has begun a second cluster: \(claim). It has probably lost its data directory.",
             remedies: [
                 "To return to that cluster, start with a new --data-dir, and with --peers in place of --bootstrap.",
-                "Writes that this node has acknowledged since are only in \(file.directory). To read them, start it on "
-                    + "that directory at another --address, without --bootstrap.",
+                "Writes that this node has acknowledged since are only in \(file.directory). To read them, start it with "
+                    + "that --data-dir at another --address, without --bootstrap.",
                 "If you want this new cluster, stop all nodes of the other one, and delete \(file.path).",
             ])
     }

@@ -50,7 +50,9 @@ def write_json(path, content):
 
 def unpack(path, directory):
     with tarfile.open(path) as archive:
-        archive.extractall(directory, filter="data")
+        # The Python of Debian 12 has no filters.
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)
+        archive.extractall(directory)
 
 
 def message_types(method):

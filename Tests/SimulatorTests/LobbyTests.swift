@@ -126,6 +126,8 @@ final class LobbyTests: ClusterOfLobbies {
         let worker = open(request, count: 4, repeats: true)
         letTimePass(.milliseconds(4_300))
         XCTAssertEqual(worker.answers.count, 9, "one at once, and one every half second")
+        // The description may take until the next task is due.
+        worker.caller.end()
         let queue = try call(
             Temporal.DescribeTaskQueueRequest(
                 namespace: namespace, taskQueue: .init(name: "q"), taskQueueType: .activity))

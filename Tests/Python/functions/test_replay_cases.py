@@ -11,9 +11,9 @@ from support.nodes import wait_for
 pytestmark = pytest.mark.long
 
 
-@pytest.fixture(params=[1000, 0], ids=["cached", "uncached"])
+@pytest.fixture(params=[pytest.param(1000, marks=pytest.mark.variant), 0], ids=["cached", "uncached"])
 def cache_size(request):
-    """Without the cache each step replays the function, so here that is no further variant."""
+    """Without the cache each step replays the function, so here the cache is the further variant."""
     return request.param
 
 

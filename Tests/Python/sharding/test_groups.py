@@ -23,7 +23,7 @@ from support.temporal_player import Player
 from support.temporal_workload import Order, act
 
 pytestmark = pytest.mark.long
-BOTH_KINDS = pytest.mark.parametrize("flag", ["--namespace", "--halve"])
+BOTH_KINDS = pytest.mark.parametrize("flag", [pytest.param("--namespace", marks=pytest.mark.variant), "--halve"])
 
 
 async def order_during(node, namespace, work):

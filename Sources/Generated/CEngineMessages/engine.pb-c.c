@@ -2383,6 +2383,51 @@ void   raftoral__engine__repair__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__repair__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__dismiss_failure__init
+                     (Raftoral__Engine__DismissFailure         *message)
+{
+  static const Raftoral__Engine__DismissFailure init_value = RAFTORAL__ENGINE__DISMISS_FAILURE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__dismiss_failure__get_packed_size
+                     (const Raftoral__Engine__DismissFailure *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__dismiss_failure__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__dismiss_failure__pack
+                     (const Raftoral__Engine__DismissFailure *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__dismiss_failure__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__dismiss_failure__pack_to_buffer
+                     (const Raftoral__Engine__DismissFailure *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__dismiss_failure__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__DismissFailure *
+       raftoral__engine__dismiss_failure__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__DismissFailure *)
+     protobuf_c_message_unpack (&raftoral__engine__dismiss_failure__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__dismiss_failure__free_unpacked
+                     (Raftoral__Engine__DismissFailure *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__dismiss_failure__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__origin__init
                      (Raftoral__Engine__Origin         *message)
 {
@@ -5179,7 +5224,7 @@ void   raftoral__engine__answer_step__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[88] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[89] =
 {
   {
     "start",
@@ -6237,6 +6282,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "dismiss_failure",
+    520,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, dismiss_failure),
+    &raftoral__engine__dismiss_failure__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -6269,6 +6326,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   59,   /* field[59] = delete_standalone_operation */
   44,   /* field[44] = deployment */
   68,   /* field[68] = discard_run */
+  88,   /* field[88] = dismiss_failure */
   83,   /* field[83] = doubt_attempts */
   74,   /* field[74] = drop_strays */
   10,   /* field[10] = end_activity */
@@ -6328,7 +6386,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[20 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[21 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -6350,7 +6408,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 360, 79 },
   { 400, 80 },
   { 500, 87 },
-  { 0, 88 }
+  { 520, 88 },
+  { 0, 89 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -6360,10 +6419,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  88,
+  89,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  20,  raftoral__engine__execution_command__number_ranges,
+  21,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -9857,7 +9916,7 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_progress__descriptor =
   (ProtobufCMessageInit) raftoral__engine__batch_progress__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__batch_variant__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__engine__batch_variant__field_descriptors[10] =
 {
   {
     "repairs",
@@ -9955,22 +10014,49 @@ static const ProtobufCFieldDescriptor raftoral__engine__batch_variant__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "judges_resets",
+    520,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchVariant, judges_resets),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "dismisses",
+    521,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchVariant, dismisses),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__batch_variant__field_indices_by_name[] = {
   1,   /* field[1] = allows_repeats */
   5,   /* field[5] = answer */
   3,   /* field[3] = decides_again */
+  9,   /* field[9] = dismisses */
   7,   /* field[7] = even_if_acted */
+  8,   /* field[8] = judges_resets */
   2,   /* field[2] = pauses */
   0,   /* field[0] = repairs */
   6,   /* field[6] = result */
   4,   /* field[4] = steps */
 };
-static const ProtobufCIntRange raftoral__engine__batch_variant__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__batch_variant__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 500, 5 },
-  { 0, 8 }
+  { 520, 8 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__batch_variant__descriptor =
 {
@@ -9980,10 +10066,10 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_variant__descriptor =
   "Raftoral__Engine__BatchVariant",
   "raftoral.engine",
   sizeof(Raftoral__Engine__BatchVariant),
-  8,
+  10,
   raftoral__engine__batch_variant__field_descriptors,
   raftoral__engine__batch_variant__field_indices_by_name,
-  2,  raftoral__engine__batch_variant__number_ranges,
+  3,  raftoral__engine__batch_variant__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__batch_variant__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -11575,7 +11661,7 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
   (ProtobufCMessageInit) raftoral__engine__reset_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptors[11] =
 {
   {
     "previous_started_event_id",
@@ -11697,6 +11783,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "was_called_off",
+    520,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Repair, was_called_off),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__repair__field_indices_by_name[] = {
   5,   /* field[5] = blanked_event_ids */
@@ -11707,13 +11805,15 @@ static const unsigned raftoral__engine__repair__field_indices_by_name[] = {
   8,   /* field[8] = precedes_parent */
   0,   /* field[0] = previous_started_event_id */
   1,   /* field[1] = retried_event_ids */
+  10,   /* field[10] = was_called_off */
   4,   /* field[4] = was_cancel_requested */
   3,   /* field[3] = was_running */
 };
-static const ProtobufCIntRange raftoral__engine__repair__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__repair__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 520, 10 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor =
 {
@@ -11723,11 +11823,62 @@ const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor =
   "Raftoral__Engine__Repair",
   "raftoral.engine",
   sizeof(Raftoral__Engine__Repair),
-  10,
+  11,
   raftoral__engine__repair__field_descriptors,
   raftoral__engine__repair__field_indices_by_name,
-  1,  raftoral__engine__repair__number_ranges,
+  2,  raftoral__engine__repair__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__repair__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__dismiss_failure__field_descriptors[2] =
+{
+  {
+    "execution",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DismissFailure, execution),
+    &temporal__api__common__v1__workflow_execution__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DismissFailure, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__dismiss_failure__field_indices_by_name[] = {
+  0,   /* field[0] = execution */
+  1,   /* field[1] = reason */
+};
+static const ProtobufCIntRange raftoral__engine__dismiss_failure__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__dismiss_failure__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.DismissFailure",
+  "DismissFailure",
+  "Raftoral__Engine__DismissFailure",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__DismissFailure),
+  2,
+  raftoral__engine__dismiss_failure__field_descriptors,
+  raftoral__engine__dismiss_failure__field_indices_by_name,
+  1,  raftoral__engine__dismiss_failure__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__dismiss_failure__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__origin__field_descriptors[2] =
@@ -13512,7 +13663,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[74] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[76] =
 {
   {
     "run_id",
@@ -14402,6 +14553,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "dismissal",
+    520,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, dismissal),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_cancelled_after_end",
+    521,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, is_cancelled_after_end),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -14421,6 +14596,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   5,   /* field[5] = closed_index */
   4,   /* field[4] = closed_milliseconds */
   43,   /* field[43] = deleted */
+  74,   /* field[74] = dismissal */
   71,   /* field[71] = earlier_updates */
   29,   /* field[29] = event_count */
   28,   /* field[28] = execution_milliseconds */
@@ -14437,6 +14613,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   30,   /* field[30] = history_byte_count */
   68,   /* field[68] = holds_repaired_activities */
   33,   /* field[33] = inherited_signal_count */
+  75,   /* field[75] = is_cancelled_after_end */
   25,   /* field[25] = last_completion_result */
   70,   /* field[70] = late_operations */
   48,   /* field[48] = lent_index */
@@ -14479,7 +14656,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   51,   /* field[51] = versioning */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[16 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[17 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -14497,7 +14674,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 310, 64 },
   { 400, 65 },
   { 500, 73 },
-  { 0, 74 }
+  { 520, 74 },
+  { 0, 76 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -14507,10 +14685,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  74,
+  76,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  16,  raftoral__engine__execution_state__number_ranges,
+  17,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -16757,7 +16935,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descri
   (ProtobufCMessageInit) raftoral__engine__pending_workflow_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[29] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[31] =
 {
   {
     "scheduled_event_id",
@@ -17107,6 +17285,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "waits_on_timeout",
+    503,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, waits_on_timeout),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "overdue_index",
+    504,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, overdue_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_activity__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -17125,6 +17327,7 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   25,   /* field[25] = is_in_doubt */
   12,   /* field[12] = last_failure */
   19,   /* field[19] = option_byte_count */
+  30,   /* field[30] = overdue_index */
   15,   /* field[15] = pause */
   5,   /* field[5] = queued */
   9,   /* field[9] = request_id */
@@ -17138,6 +17341,7 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   7,   /* field[7] = started_milliseconds */
   18,   /* field[18] = token_check */
   22,   /* field[22] = version */
+  29,   /* field[29] = waits_on_timeout */
 };
 static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[6 + 1] =
 {
@@ -17147,7 +17351,7 @@ static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges
   { 400, 24 },
   { 403, 25 },
   { 500, 26 },
-  { 0, 29 }
+  { 0, 31 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor =
 {
@@ -17157,7 +17361,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor 
   "Raftoral__Engine__PendingActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingActivity),
-  29,
+  31,
   raftoral__engine__pending_activity__field_descriptors,
   raftoral__engine__pending_activity__field_indices_by_name,
   6,  raftoral__engine__pending_activity__number_ranges,

@@ -727,6 +727,411 @@ void   raftoral__repair_plan__free_unpacked
   assert(message->base.descriptor == &raftoral__repair_plan__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__advice__init
+                     (Raftoral__Advice         *message)
+{
+  static const Raftoral__Advice init_value = RAFTORAL__ADVICE__INIT;
+  *message = init_value;
+}
+size_t raftoral__advice__get_packed_size
+                     (const Raftoral__Advice *message)
+{
+  assert(message->base.descriptor == &raftoral__advice__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__advice__pack
+                     (const Raftoral__Advice *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__advice__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__advice__pack_to_buffer
+                     (const Raftoral__Advice *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__advice__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Advice *
+       raftoral__advice__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Advice *)
+     protobuf_c_message_unpack (&raftoral__advice__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__advice__free_unpacked
+                     (Raftoral__Advice *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__advice__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__plan_copy_request__init
+                     (Raftoral__PlanCopyRequest         *message)
+{
+  static const Raftoral__PlanCopyRequest init_value = RAFTORAL__PLAN_COPY_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__plan_copy_request__get_packed_size
+                     (const Raftoral__PlanCopyRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__plan_copy_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__plan_copy_request__pack
+                     (const Raftoral__PlanCopyRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__plan_copy_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__plan_copy_request__pack_to_buffer
+                     (const Raftoral__PlanCopyRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__plan_copy_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__PlanCopyRequest *
+       raftoral__plan_copy_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__PlanCopyRequest *)
+     protobuf_c_message_unpack (&raftoral__plan_copy_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__plan_copy_request__free_unpacked
+                     (Raftoral__PlanCopyRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__plan_copy_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__plan_copy_response__init
+                     (Raftoral__PlanCopyResponse         *message)
+{
+  static const Raftoral__PlanCopyResponse init_value = RAFTORAL__PLAN_COPY_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__plan_copy_response__get_packed_size
+                     (const Raftoral__PlanCopyResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__plan_copy_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__plan_copy_response__pack
+                     (const Raftoral__PlanCopyResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__plan_copy_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__plan_copy_response__pack_to_buffer
+                     (const Raftoral__PlanCopyResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__plan_copy_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__PlanCopyResponse *
+       raftoral__plan_copy_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__PlanCopyResponse *)
+     protobuf_c_message_unpack (&raftoral__plan_copy_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__plan_copy_response__free_unpacked
+                     (Raftoral__PlanCopyResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__plan_copy_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__dismiss_failure_request__init
+                     (Raftoral__DismissFailureRequest         *message)
+{
+  static const Raftoral__DismissFailureRequest init_value = RAFTORAL__DISMISS_FAILURE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__dismiss_failure_request__get_packed_size
+                     (const Raftoral__DismissFailureRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__dismiss_failure_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__dismiss_failure_request__pack
+                     (const Raftoral__DismissFailureRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__dismiss_failure_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__dismiss_failure_request__pack_to_buffer
+                     (const Raftoral__DismissFailureRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__dismiss_failure_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__DismissFailureRequest *
+       raftoral__dismiss_failure_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__DismissFailureRequest *)
+     protobuf_c_message_unpack (&raftoral__dismiss_failure_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__dismiss_failure_request__free_unpacked
+                     (Raftoral__DismissFailureRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__dismiss_failure_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__dismiss_failure_response__init
+                     (Raftoral__DismissFailureResponse         *message)
+{
+  static const Raftoral__DismissFailureResponse init_value = RAFTORAL__DISMISS_FAILURE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__dismiss_failure_response__get_packed_size
+                     (const Raftoral__DismissFailureResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__dismiss_failure_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__dismiss_failure_response__pack
+                     (const Raftoral__DismissFailureResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__dismiss_failure_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__dismiss_failure_response__pack_to_buffer
+                     (const Raftoral__DismissFailureResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__dismiss_failure_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__DismissFailureResponse *
+       raftoral__dismiss_failure_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__DismissFailureResponse *)
+     protobuf_c_message_unpack (&raftoral__dismiss_failure_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__dismiss_failure_response__free_unpacked
+                     (Raftoral__DismissFailureResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__dismiss_failure_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__start_batch_dismissal_request__init
+                     (Raftoral__StartBatchDismissalRequest         *message)
+{
+  static const Raftoral__StartBatchDismissalRequest init_value = RAFTORAL__START_BATCH_DISMISSAL_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__start_batch_dismissal_request__get_packed_size
+                     (const Raftoral__StartBatchDismissalRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_dismissal_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__start_batch_dismissal_request__pack
+                     (const Raftoral__StartBatchDismissalRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_dismissal_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__start_batch_dismissal_request__pack_to_buffer
+                     (const Raftoral__StartBatchDismissalRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_dismissal_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__StartBatchDismissalRequest *
+       raftoral__start_batch_dismissal_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__StartBatchDismissalRequest *)
+     protobuf_c_message_unpack (&raftoral__start_batch_dismissal_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__start_batch_dismissal_request__free_unpacked
+                     (Raftoral__StartBatchDismissalRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__start_batch_dismissal_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__start_batch_dismissal_response__init
+                     (Raftoral__StartBatchDismissalResponse         *message)
+{
+  static const Raftoral__StartBatchDismissalResponse init_value = RAFTORAL__START_BATCH_DISMISSAL_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__start_batch_dismissal_response__get_packed_size
+                     (const Raftoral__StartBatchDismissalResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_dismissal_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__start_batch_dismissal_response__pack
+                     (const Raftoral__StartBatchDismissalResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_dismissal_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__start_batch_dismissal_response__pack_to_buffer
+                     (const Raftoral__StartBatchDismissalResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_dismissal_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__StartBatchDismissalResponse *
+       raftoral__start_batch_dismissal_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__StartBatchDismissalResponse *)
+     protobuf_c_message_unpack (&raftoral__start_batch_dismissal_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__start_batch_dismissal_response__free_unpacked
+                     (Raftoral__StartBatchDismissalResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__start_batch_dismissal_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__start_batch_reset_request__init
+                     (Raftoral__StartBatchResetRequest         *message)
+{
+  static const Raftoral__StartBatchResetRequest init_value = RAFTORAL__START_BATCH_RESET_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__start_batch_reset_request__get_packed_size
+                     (const Raftoral__StartBatchResetRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_reset_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__start_batch_reset_request__pack
+                     (const Raftoral__StartBatchResetRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_reset_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__start_batch_reset_request__pack_to_buffer
+                     (const Raftoral__StartBatchResetRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_reset_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__StartBatchResetRequest *
+       raftoral__start_batch_reset_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__StartBatchResetRequest *)
+     protobuf_c_message_unpack (&raftoral__start_batch_reset_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__start_batch_reset_request__free_unpacked
+                     (Raftoral__StartBatchResetRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__start_batch_reset_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__start_batch_reset_response__init
+                     (Raftoral__StartBatchResetResponse         *message)
+{
+  static const Raftoral__StartBatchResetResponse init_value = RAFTORAL__START_BATCH_RESET_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__start_batch_reset_response__get_packed_size
+                     (const Raftoral__StartBatchResetResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_reset_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__start_batch_reset_response__pack
+                     (const Raftoral__StartBatchResetResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_reset_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__start_batch_reset_response__pack_to_buffer
+                     (const Raftoral__StartBatchResetResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_reset_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__StartBatchResetResponse *
+       raftoral__start_batch_reset_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__StartBatchResetResponse *)
+     protobuf_c_message_unpack (&raftoral__start_batch_reset_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__start_batch_reset_response__free_unpacked
+                     (Raftoral__StartBatchResetResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__start_batch_reset_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__repair_change__init
                      (Raftoral__RepairChange         *message)
 {
@@ -3539,7 +3944,7 @@ const ProtobufCMessageDescriptor raftoral__failure_message__descriptor =
   (ProtobufCMessageInit) raftoral__failure_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__run_failure__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__run_failure__field_descriptors[10] =
 {
   {
     "run_id",
@@ -3649,9 +4054,22 @@ static const ProtobufCFieldDescriptor raftoral__run_failure__field_descriptors[9
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "dismissal",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunFailure, dismissal),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__run_failure__field_indices_by_name[] = {
   4,   /* field[4] = cause */
+  9,   /* field[9] = dismissal */
   5,   /* field[5] = failure_message */
   8,   /* field[8] = has_used_up_attempts */
   6,   /* field[6] = query */
@@ -3664,7 +4082,7 @@ static const unsigned raftoral__run_failure__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__run_failure__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__run_failure__descriptor =
 {
@@ -3674,7 +4092,7 @@ const ProtobufCMessageDescriptor raftoral__run_failure__descriptor =
   "Raftoral__RunFailure",
   "raftoral",
   sizeof(Raftoral__RunFailure),
-  9,
+  10,
   raftoral__run_failure__field_descriptors,
   raftoral__run_failure__field_indices_by_name,
   1,  raftoral__run_failure__number_ranges,
@@ -4142,7 +4560,7 @@ const ProtobufCMessageDescriptor raftoral__plan_repair_request__descriptor =
   (ProtobufCMessageInit) raftoral__plan_repair_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[12] =
+static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[15] =
 {
   {
     "workflow_id",
@@ -4288,11 +4706,50 @@ static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[1
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "broken_conditions",
+    13,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__RepairPlan, n_broken_conditions),
+    offsetof(Raftoral__RepairPlan, broken_conditions),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_accidental",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairPlan, is_accidental),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "advice",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairPlan, advice),
+    &raftoral__advice__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__repair_plan__field_indices_by_name[] = {
+  14,   /* field[14] = advice */
+  12,   /* field[12] = broken_conditions */
   10,   /* field[10] = changes */
   4,   /* field[4] = event_id */
   5,   /* field[5] = fault_event_id */
+  13,   /* field[13] = is_accidental */
   7,   /* field[7] = kept_step_count */
   9,   /* field[9] = needs_repeats */
   2,   /* field[2] = obstacle */
@@ -4306,7 +4763,7 @@ static const unsigned raftoral__repair_plan__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__repair_plan__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 12 }
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raftoral__repair_plan__descriptor =
 {
@@ -4316,11 +4773,579 @@ const ProtobufCMessageDescriptor raftoral__repair_plan__descriptor =
   "Raftoral__RepairPlan",
   "raftoral",
   sizeof(Raftoral__RepairPlan),
-  12,
+  15,
   raftoral__repair_plan__field_descriptors,
   raftoral__repair_plan__field_indices_by_name,
   1,  raftoral__repair_plan__number_ranges,
   (ProtobufCMessageInit) raftoral__repair_plan__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__advice__field_descriptors[2] =
+{
+  {
+    "action",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Advice, action),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "text",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Advice, text),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__advice__field_indices_by_name[] = {
+  0,   /* field[0] = action */
+  1,   /* field[1] = text */
+};
+static const ProtobufCIntRange raftoral__advice__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__advice__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.Advice",
+  "Advice",
+  "Raftoral__Advice",
+  "raftoral",
+  sizeof(Raftoral__Advice),
+  2,
+  raftoral__advice__field_descriptors,
+  raftoral__advice__field_indices_by_name,
+  1,  raftoral__advice__number_ranges,
+  (ProtobufCMessageInit) raftoral__advice__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__plan_copy_request__field_descriptors[5] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanCopyRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanCopyRequest, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanCopyRequest, run),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "allows_repeats",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanCopyRequest, allows_repeats),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "new_workflow_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanCopyRequest, new_workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__plan_copy_request__field_indices_by_name[] = {
+  3,   /* field[3] = allows_repeats */
+  0,   /* field[0] = namespace */
+  4,   /* field[4] = new_workflow_id */
+  2,   /* field[2] = run */
+  1,   /* field[1] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__plan_copy_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__plan_copy_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.PlanCopyRequest",
+  "PlanCopyRequest",
+  "Raftoral__PlanCopyRequest",
+  "raftoral",
+  sizeof(Raftoral__PlanCopyRequest),
+  5,
+  raftoral__plan_copy_request__field_descriptors,
+  raftoral__plan_copy_request__field_indices_by_name,
+  1,  raftoral__plan_copy_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__plan_copy_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__plan_copy_response__field_descriptors[2] =
+{
+  {
+    "plan",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanCopyResponse, plan),
+    &raftoral__repair_plan__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "should_dismiss",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanCopyResponse, should_dismiss),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__plan_copy_response__field_indices_by_name[] = {
+  0,   /* field[0] = plan */
+  1,   /* field[1] = should_dismiss */
+};
+static const ProtobufCIntRange raftoral__plan_copy_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__plan_copy_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.PlanCopyResponse",
+  "PlanCopyResponse",
+  "Raftoral__PlanCopyResponse",
+  "raftoral",
+  sizeof(Raftoral__PlanCopyResponse),
+  2,
+  raftoral__plan_copy_response__field_descriptors,
+  raftoral__plan_copy_response__field_indices_by_name,
+  1,  raftoral__plan_copy_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__plan_copy_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__dismiss_failure_request__field_descriptors[4] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DismissFailureRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DismissFailureRequest, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_uuid",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DismissFailureRequest, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DismissFailureRequest, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__dismiss_failure_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  3,   /* field[3] = reason */
+  2,   /* field[2] = run_uuid */
+  1,   /* field[1] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__dismiss_failure_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__dismiss_failure_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DismissFailureRequest",
+  "DismissFailureRequest",
+  "Raftoral__DismissFailureRequest",
+  "raftoral",
+  sizeof(Raftoral__DismissFailureRequest),
+  4,
+  raftoral__dismiss_failure_request__field_descriptors,
+  raftoral__dismiss_failure_request__field_indices_by_name,
+  1,  raftoral__dismiss_failure_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__dismiss_failure_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__dismiss_failure_response__field_descriptors NULL
+#define raftoral__dismiss_failure_response__field_indices_by_name NULL
+#define raftoral__dismiss_failure_response__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__dismiss_failure_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DismissFailureResponse",
+  "DismissFailureResponse",
+  "Raftoral__DismissFailureResponse",
+  "raftoral",
+  sizeof(Raftoral__DismissFailureResponse),
+  0,
+  raftoral__dismiss_failure_response__field_descriptors,
+  raftoral__dismiss_failure_response__field_indices_by_name,
+  0,  raftoral__dismiss_failure_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__dismiss_failure_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__start_batch_dismissal_request__field_descriptors[6] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchDismissalRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchDismissalRequest, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "job_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchDismissalRequest, job_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchDismissalRequest, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchDismissalRequest, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "runs_per_second",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_DOUBLE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchDismissalRequest, runs_per_second),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__start_batch_dismissal_request__field_indices_by_name[] = {
+  4,   /* field[4] = identity */
+  2,   /* field[2] = job_id */
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = query */
+  3,   /* field[3] = reason */
+  5,   /* field[5] = runs_per_second */
+};
+static const ProtobufCIntRange raftoral__start_batch_dismissal_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__start_batch_dismissal_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.StartBatchDismissalRequest",
+  "StartBatchDismissalRequest",
+  "Raftoral__StartBatchDismissalRequest",
+  "raftoral",
+  sizeof(Raftoral__StartBatchDismissalRequest),
+  6,
+  raftoral__start_batch_dismissal_request__field_descriptors,
+  raftoral__start_batch_dismissal_request__field_indices_by_name,
+  1,  raftoral__start_batch_dismissal_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__start_batch_dismissal_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__start_batch_dismissal_response__field_descriptors NULL
+#define raftoral__start_batch_dismissal_response__field_indices_by_name NULL
+#define raftoral__start_batch_dismissal_response__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__start_batch_dismissal_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.StartBatchDismissalResponse",
+  "StartBatchDismissalResponse",
+  "Raftoral__StartBatchDismissalResponse",
+  "raftoral",
+  sizeof(Raftoral__StartBatchDismissalResponse),
+  0,
+  raftoral__start_batch_dismissal_response__field_descriptors,
+  raftoral__start_batch_dismissal_response__field_indices_by_name,
+  0,  raftoral__start_batch_dismissal_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__start_batch_dismissal_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__start_batch_reset_request__field_descriptors[9] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchResetRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchResetRequest, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_ids",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__StartBatchResetRequest, n_workflow_ids),
+    offsetof(Raftoral__StartBatchResetRequest, workflow_ids),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reset_to",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchResetRequest, reset_to),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "allows_repeats",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchResetRequest, allows_repeats),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "job_id",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchResetRequest, job_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchResetRequest, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchResetRequest, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "runs_per_second",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_DOUBLE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchResetRequest, runs_per_second),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__start_batch_reset_request__field_indices_by_name[] = {
+  4,   /* field[4] = allows_repeats */
+  7,   /* field[7] = identity */
+  5,   /* field[5] = job_id */
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = query */
+  6,   /* field[6] = reason */
+  3,   /* field[3] = reset_to */
+  8,   /* field[8] = runs_per_second */
+  2,   /* field[2] = workflow_ids */
+};
+static const ProtobufCIntRange raftoral__start_batch_reset_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 9 }
+};
+const ProtobufCMessageDescriptor raftoral__start_batch_reset_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.StartBatchResetRequest",
+  "StartBatchResetRequest",
+  "Raftoral__StartBatchResetRequest",
+  "raftoral",
+  sizeof(Raftoral__StartBatchResetRequest),
+  9,
+  raftoral__start_batch_reset_request__field_descriptors,
+  raftoral__start_batch_reset_request__field_indices_by_name,
+  1,  raftoral__start_batch_reset_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__start_batch_reset_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__start_batch_reset_response__field_descriptors NULL
+#define raftoral__start_batch_reset_response__field_indices_by_name NULL
+#define raftoral__start_batch_reset_response__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__start_batch_reset_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.StartBatchResetResponse",
+  "StartBatchResetResponse",
+  "Raftoral__StartBatchResetResponse",
+  "raftoral",
+  sizeof(Raftoral__StartBatchResetResponse),
+  0,
+  raftoral__start_batch_reset_response__field_descriptors,
+  raftoral__start_batch_reset_response__field_indices_by_name,
+  0,  raftoral__start_batch_reset_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__start_batch_reset_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__repair_change__field_descriptors[3] =
@@ -4670,7 +5695,7 @@ const ProtobufCMessageDescriptor raftoral__repair_run_response__descriptor =
   (ProtobufCMessageInit) raftoral__repair_run_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_request__field_descriptors[7] =
 {
   {
     "namespace",
@@ -4732,18 +5757,44 @@ static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_request__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "reset_to",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanBatchRepairRequest, reset_to),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "plan_count_max",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanBatchRepairRequest, plan_count_max),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__plan_batch_repair_request__field_indices_by_name[] = {
   2,   /* field[2] = allows_repeats */
   3,   /* field[3] = decides_again */
   0,   /* field[0] = namespace */
+  6,   /* field[6] = plan_count_max */
   1,   /* field[1] = query */
+  5,   /* field[5] = reset_to */
   4,   /* field[4] = steps */
 };
 static const ProtobufCIntRange raftoral__plan_batch_repair_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__plan_batch_repair_request__descriptor =
 {
@@ -4753,14 +5804,14 @@ const ProtobufCMessageDescriptor raftoral__plan_batch_repair_request__descriptor
   "Raftoral__PlanBatchRepairRequest",
   "raftoral",
   sizeof(Raftoral__PlanBatchRepairRequest),
-  5,
+  7,
   raftoral__plan_batch_repair_request__field_descriptors,
   raftoral__plan_batch_repair_request__field_indices_by_name,
   1,  raftoral__plan_batch_repair_request__number_ranges,
   (ProtobufCMessageInit) raftoral__plan_batch_repair_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_response__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_response__field_descriptors[8] =
 {
   {
     "count",
@@ -4834,10 +5885,36 @@ static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "judges_resets",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanBatchRepairResponse, judges_resets),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "advice",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanBatchRepairResponse, advice),
+    &raftoral__advice__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__plan_batch_repair_response__field_indices_by_name[] = {
+  7,   /* field[7] = advice */
   5,   /* field[5] = changes */
   0,   /* field[0] = count */
+  6,   /* field[6] = judges_resets */
   1,   /* field[1] = plans */
   2,   /* field[2] = repairable_count */
   3,   /* field[3] = repeated_steps */
@@ -4846,7 +5923,7 @@ static const unsigned raftoral__plan_batch_repair_response__field_indices_by_nam
 static const ProtobufCIntRange raftoral__plan_batch_repair_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__plan_batch_repair_response__descriptor =
 {
@@ -4856,7 +5933,7 @@ const ProtobufCMessageDescriptor raftoral__plan_batch_repair_response__descripto
   "Raftoral__PlanBatchRepairResponse",
   "raftoral",
   sizeof(Raftoral__PlanBatchRepairResponse),
-  6,
+  8,
   raftoral__plan_batch_repair_response__field_descriptors,
   raftoral__plan_batch_repair_response__field_indices_by_name,
   1,  raftoral__plan_batch_repair_response__number_ranges,
@@ -8266,7 +9343,7 @@ const ProtobufCMessageDescriptor raftoral__decide_lost_attempt_response__descrip
   (ProtobufCMessageInit) raftoral__decide_lost_attempt_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[33] =
+static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[34] =
 {
   { "WAIT_REASON_UNSPECIFIED", "RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_NO_WORKER", "RAFTORAL__WAIT_REASON__WAIT_REASON_NO_WORKER", 1 },
@@ -8301,11 +9378,12 @@ static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[33]
   { "WAIT_REASON_LOST", "RAFTORAL__WAIT_REASON__WAIT_REASON_LOST", 171 },
   { "WAIT_REASON_STEP_PAUSED", "RAFTORAL__WAIT_REASON__WAIT_REASON_STEP_PAUSED", 500 },
   { "WAIT_REASON_STEP_IN_DOUBT", "RAFTORAL__WAIT_REASON__WAIT_REASON_STEP_IN_DOUBT", 501 },
+  { "WAIT_REASON_STEP_OVERDUE", "RAFTORAL__WAIT_REASON__WAIT_REASON_STEP_OVERDUE", 502 },
 };
 static const ProtobufCIntRange raftoral__wait_reason__value_ranges[] = {
-{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{160, 27},{170, 29},{500, 31},{0, 33}
+{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{160, 27},{170, 29},{500, 31},{0, 34}
 };
-static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[33] =
+static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[34] =
 {
   { "WAIT_REASON_ACTIVITY", 8 },
   { "WAIT_REASON_ACTIVITY_FAILS", 3 },
@@ -8333,6 +9411,7 @@ static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[
   { "WAIT_REASON_SCHEDULE_STOPPED", 21 },
   { "WAIT_REASON_SIGNAL", 13 },
   { "WAIT_REASON_STEP_IN_DOUBT", 32 },
+  { "WAIT_REASON_STEP_OVERDUE", 33 },
   { "WAIT_REASON_STEP_PAUSED", 31 },
   { "WAIT_REASON_TERMINATED", 25 },
   { "WAIT_REASON_TIMER", 11 },
@@ -8348,9 +9427,9 @@ const ProtobufCEnumDescriptor raftoral__wait_reason__descriptor =
   "WaitReason",
   "Raftoral__WaitReason",
   "raftoral",
-  33,
+  34,
   raftoral__wait_reason__enum_values_by_number,
-  33,
+  34,
   raftoral__wait_reason__enum_values_by_name,
   8,
   raftoral__wait_reason__value_ranges,
@@ -8591,22 +9670,30 @@ void raftoral__diagnosis_service__init (Raftoral__DiagnosisService_Service *serv
                                      &raftoral__diagnosis_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor raftoral__repair_service__method_descriptors[6] =
+static const ProtobufCMethodDescriptor raftoral__repair_service__method_descriptors[10] =
 {
   { "PlanRepair", &raftoral__plan_repair_request__descriptor, &raftoral__repair_plan__descriptor },
   { "RepairRun", &raftoral__repair_run_request__descriptor, &raftoral__repair_run_response__descriptor },
   { "PlanBatchRepair", &raftoral__plan_batch_repair_request__descriptor, &raftoral__plan_batch_repair_response__descriptor },
   { "StartBatchRepair", &raftoral__start_batch_repair_request__descriptor, &raftoral__start_batch_repair_response__descriptor },
+  { "PlanCopy", &raftoral__plan_copy_request__descriptor, &raftoral__plan_copy_response__descriptor },
+  { "StartBatchReset", &raftoral__start_batch_reset_request__descriptor, &raftoral__start_batch_reset_response__descriptor },
+  { "DismissFailure", &raftoral__dismiss_failure_request__descriptor, &raftoral__dismiss_failure_response__descriptor },
+  { "StartBatchDismissal", &raftoral__start_batch_dismissal_request__descriptor, &raftoral__start_batch_dismissal_response__descriptor },
   { "StartBatchPause", &raftoral__start_batch_pause_request__descriptor, &raftoral__start_batch_pause_response__descriptor },
   { "SelectBatchRuns", &raftoral__select_batch_runs_request__descriptor, &raftoral__select_batch_runs_response__descriptor },
 };
 const unsigned raftoral__repair_service__method_indices_by_name[] = {
+  6,        /* DismissFailure */
   2,        /* PlanBatchRepair */
+  4,        /* PlanCopy */
   0,        /* PlanRepair */
   1,        /* RepairRun */
-  5,        /* SelectBatchRuns */
-  4,        /* StartBatchPause */
-  3         /* StartBatchRepair */
+  9,        /* SelectBatchRuns */
+  7,        /* StartBatchDismissal */
+  8,        /* StartBatchPause */
+  3,        /* StartBatchRepair */
+  5         /* StartBatchReset */
 };
 const ProtobufCServiceDescriptor raftoral__repair_service__descriptor =
 {
@@ -8615,7 +9702,7 @@ const ProtobufCServiceDescriptor raftoral__repair_service__descriptor =
   "RepairService",
   "Raftoral__RepairService",
   "raftoral",
-  6,
+  10,
   raftoral__repair_service__method_descriptors,
   raftoral__repair_service__method_indices_by_name
 };
@@ -8651,13 +9738,45 @@ void raftoral__repair_service__start_batch_repair(ProtobufCService *service,
   assert(service->descriptor == &raftoral__repair_service__descriptor);
   service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__repair_service__plan_copy(ProtobufCService *service,
+                                         const Raftoral__PlanCopyRequest *input,
+                                         Raftoral__PlanCopyResponse_Closure closure,
+                                         void *closure_data)
+{
+  assert(service->descriptor == &raftoral__repair_service__descriptor);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__repair_service__start_batch_reset(ProtobufCService *service,
+                                                 const Raftoral__StartBatchResetRequest *input,
+                                                 Raftoral__StartBatchResetResponse_Closure closure,
+                                                 void *closure_data)
+{
+  assert(service->descriptor == &raftoral__repair_service__descriptor);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__repair_service__dismiss_failure(ProtobufCService *service,
+                                               const Raftoral__DismissFailureRequest *input,
+                                               Raftoral__DismissFailureResponse_Closure closure,
+                                               void *closure_data)
+{
+  assert(service->descriptor == &raftoral__repair_service__descriptor);
+  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__repair_service__start_batch_dismissal(ProtobufCService *service,
+                                                     const Raftoral__StartBatchDismissalRequest *input,
+                                                     Raftoral__StartBatchDismissalResponse_Closure closure,
+                                                     void *closure_data)
+{
+  assert(service->descriptor == &raftoral__repair_service__descriptor);
+  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__repair_service__start_batch_pause(ProtobufCService *service,
                                                  const Raftoral__StartBatchPauseRequest *input,
                                                  Raftoral__StartBatchPauseResponse_Closure closure,
                                                  void *closure_data)
 {
   assert(service->descriptor == &raftoral__repair_service__descriptor);
-  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__repair_service__select_batch_runs(ProtobufCService *service,
                                                  const Raftoral__SelectBatchRunsRequest *input,
@@ -8665,7 +9784,7 @@ void raftoral__repair_service__select_batch_runs(ProtobufCService *service,
                                                  void *closure_data)
 {
   assert(service->descriptor == &raftoral__repair_service__descriptor);
-  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__repair_service__init (Raftoral__RepairService_Service *service,
                                      Raftoral__RepairService_ServiceDestroy destroy)

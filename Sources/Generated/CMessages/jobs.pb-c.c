@@ -431,7 +431,7 @@ const ProtobufCMessageDescriptor raftoral__sync_batch_part_response__descriptor 
   (ProtobufCMessageInit) raftoral__sync_batch_part_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_descriptors[11] =
 {
   {
     "namespace",
@@ -541,22 +541,48 @@ static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_for_copy",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExamineRelativeRequest, is_for_copy),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "title",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExamineRelativeRequest, title),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__examine_relative_request__field_indices_by_name[] = {
   5,   /* field[5] = allows_repeats */
   7,   /* field[7] = decides_again */
   3,   /* field[3] = initiated_event_id */
+  9,   /* field[9] = is_for_copy */
   4,   /* field[4] = level */
   0,   /* field[0] = namespace */
   6,   /* field[6] = reset_request */
   2,   /* field[2] = run */
   8,   /* field[8] = steps */
+  10,   /* field[10] = title */
   1,   /* field[1] = workflow_id */
 };
 static const ProtobufCIntRange raftoral__examine_relative_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__examine_relative_request__descriptor =
 {
@@ -566,7 +592,7 @@ const ProtobufCMessageDescriptor raftoral__examine_relative_request__descriptor 
   "Raftoral__ExamineRelativeRequest",
   "raftoral",
   sizeof(Raftoral__ExamineRelativeRequest),
-  9,
+  11,
   raftoral__examine_relative_request__field_descriptors,
   raftoral__examine_relative_request__field_indices_by_name,
   1,  raftoral__examine_relative_request__number_ranges,

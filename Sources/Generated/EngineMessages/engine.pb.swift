@@ -402,6 +402,7 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case setGate(ExecutionCommand.SetGate)
     /// From protocol level 10 on.
     case answerStep(ExecutionCommand.AnswerStep)
+    case dismissFailure(ExecutionCommand.DismissFailure)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -507,6 +508,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 405: self = .decideAttempt(try FieldReader.present(raw.pointee.decide_attempt, "raftoral.engine.ExecutionCommand.decide_attempt"))
         case 406: self = .setGate(try FieldReader.present(raw.pointee.set_gate, "raftoral.engine.ExecutionCommand.set_gate"))
         case 500: self = .answerStep(try FieldReader.present(raw.pointee.answer_step, "raftoral.engine.ExecutionCommand.answer_step"))
+        case 520: self = .dismissFailure(try FieldReader.present(raw.pointee.dismiss_failure, "raftoral.engine.ExecutionCommand.dismiss_failure"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -514,6 +516,7 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .dismissFailure(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(520, since: mark) }
         case .answerStep(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(500, since: mark) }
         case .setGate(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(406, since: mark) }
         case .decideAttempt(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(405, since: mark) }
@@ -2421,8 +2424,12 @@ public struct BatchVariant: ComparedByEncoding {
     public var answer: StepAnswer
     public var result: [UInt8]
     public var evenIfActed: Bool
+    /// A reset to a workflow task needs the verdict of its run, and `allows_repeats` counts for that.
+    public var judgesResets: Bool
+    /// The job dismisses the ended runs that its request names for a cancellation.
+    public var dismisses: Bool
 
-    public init(repairs: Bool = false, allowsRepeats: Bool = false, pauses: Bool = false, decidesAgain: Bool = false, steps: [String] = [], answer: StepAnswer = .unspecified, result: [UInt8] = [], evenIfActed: Bool = false) {
+    public init(repairs: Bool = false, allowsRepeats: Bool = false, pauses: Bool = false, decidesAgain: Bool = false, steps: [String] = [], answer: StepAnswer = .unspecified, result: [UInt8] = [], evenIfActed: Bool = false, judgesResets: Bool = false, dismisses: Bool = false) {
         self.repairs = repairs
         self.allowsRepeats = allowsRepeats
         self.pauses = pauses
@@ -2431,6 +2438,8 @@ public struct BatchVariant: ComparedByEncoding {
         self.answer = answer
         self.result = result
         self.evenIfActed = evenIfActed
+        self.judgesResets = judgesResets
+        self.dismisses = dismisses
     }
 }
 
@@ -2456,11 +2465,15 @@ extension BatchVariant: ProtobufMessage {
             steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.BatchVariant.steps") },
             answer: StepAnswer(rawValue: Int32(truncatingIfNeeded: raw.pointee.answer.rawValue)),
             result: FieldReader.bytes(raw.pointee.result),
-            evenIfActed: raw.pointee.even_if_acted != 0)
+            evenIfActed: raw.pointee.even_if_acted != 0,
+            judgesResets: raw.pointee.judges_resets != 0,
+            dismisses: raw.pointee.dismisses != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.dismisses { writer.varint(521, self.dismisses ? 1 : 0) }
+        if self.judgesResets { writer.varint(520, self.judgesResets ? 1 : 0) }
         if self.evenIfActed { writer.varint(502, self.evenIfActed ? 1 : 0) }
         if !self.result.isEmpty { writer.bytes(501, self.result) }
         if self.answer.rawValue != 0 { writer.varint(500, UInt64(truncatingIfNeeded: self.answer.rawValue)) }
@@ -3278,8 +3291,10 @@ public struct Repair: ComparedByEncoding {
     public var precedesParent: Bool
     /// The latest deadline among the timers that fire at once. A job's consent must be newer.
     public var dueMilliseconds: Int64
+    /// From protocol level 10 on: the run was dismissed, or cancelled after its end.
+    public var wasCalledOff: Bool
 
-    public init(previousStartedEventID: Int64 = 0, retriedEventIDs: [Int64] = [], keptEventIDs: [Int64] = [], wasRunning: Bool = false, wasCancelRequested: Bool = false, blankedEventIDs: [Int64] = [], keptKeyCount: UInt32 = 0, holdsActivities: Bool = false, precedesParent: Bool = false, dueMilliseconds: Int64 = 0) {
+    public init(previousStartedEventID: Int64 = 0, retriedEventIDs: [Int64] = [], keptEventIDs: [Int64] = [], wasRunning: Bool = false, wasCancelRequested: Bool = false, blankedEventIDs: [Int64] = [], keptKeyCount: UInt32 = 0, holdsActivities: Bool = false, precedesParent: Bool = false, dueMilliseconds: Int64 = 0, wasCalledOff: Bool = false) {
         self.previousStartedEventID = previousStartedEventID
         self.retriedEventIDs = retriedEventIDs
         self.keptEventIDs = keptEventIDs
@@ -3290,6 +3305,7 @@ public struct Repair: ComparedByEncoding {
         self.holdsActivities = holdsActivities
         self.precedesParent = precedesParent
         self.dueMilliseconds = dueMilliseconds
+        self.wasCalledOff = wasCalledOff
     }
 }
 
@@ -3317,11 +3333,13 @@ extension Repair: ProtobufMessage {
             keptKeyCount: raw.pointee.kept_key_count,
             holdsActivities: raw.pointee.holds_activities != 0,
             precedesParent: raw.pointee.precedes_parent != 0,
-            dueMilliseconds: raw.pointee.due_milliseconds)
+            dueMilliseconds: raw.pointee.due_milliseconds,
+            wasCalledOff: raw.pointee.was_called_off != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.wasCalledOff { writer.varint(520, self.wasCalledOff ? 1 : 0) }
         if self.dueMilliseconds != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.dueMilliseconds)) }
         if self.precedesParent { writer.varint(9, self.precedesParent ? 1 : 0) }
         if self.holdsActivities { writer.varint(8, self.holdsActivities ? 1 : 0) }
@@ -3332,6 +3350,36 @@ extension Repair: ProtobufMessage {
         if !self.keptEventIDs.isEmpty { let mark = writer.count; for element in self.keptEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(3, since: mark) }
         if !self.retriedEventIDs.isEmpty { let mark = writer.count; for element in self.retriedEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(2, since: mark) }
         if self.previousStartedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.previousStartedEventID)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// Takes a run that has failed, timed out or was terminated out of its failure group. To run it again then needs consent.
+    public struct DismissFailure: Equatable, Sendable {
+        public var execution: Optional<Temporal.WorkflowExecution>
+        public var reason: String
+
+        public init(execution: Temporal.WorkflowExecution? = nil, reason: String = "") {
+            self.execution = execution
+            self.reason = reason
+        }
+    }
+}
+
+extension ExecutionCommand.DismissFailure: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__DismissFailure
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__dismiss_failure__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            execution: try FieldReader.message(raw.pointee.execution),
+            reason: try FieldReader.text(raw.pointee.reason, "raftoral.engine.DismissFailure.reason"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(2, self.reason) }
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -4492,6 +4540,9 @@ public struct ExecutionState: ComparedByEncoding {
     public var callbacks: [PendingCallback]
     /// From protocol level 10 on: of the last answers to its paused activities.
     public var answerFingerprints: [Int64]
+    /// From protocol level 10 on, as is the next field: why an operator has dismissed it.
+    public var dismissal: String
+    public var isCancelledAfterEnd: Bool
     /// The last completions from other groups that its chain has taken.
     public var takenDeliveries: [Int64]
     public var standalone: Optional<Standalone>
@@ -4517,7 +4568,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -4579,6 +4630,8 @@ public struct ExecutionState: ComparedByEncoding {
         self.operations = operations
         self.callbacks = callbacks
         self.answerFingerprints = answerFingerprints
+        self.dismissal = dismissal
+        self.isCancelledAfterEnd = isCancelledAfterEnd
         self.takenDeliveries = takenDeliveries
         self.standalone = standalone
         self.failedActivities = failedActivities
@@ -4689,6 +4742,8 @@ extension ExecutionState: ProtobufMessage {
             operations: try FieldReader.list(raw.pointee.n_operations, raw.pointee.operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.operations") },
             callbacks: try FieldReader.list(raw.pointee.n_callbacks, raw.pointee.callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.callbacks") },
             answerFingerprints: FieldReader.numbers(raw.pointee.n_answer_fingerprints, raw.pointee.answer_fingerprints),
+            dismissal: try FieldReader.text(raw.pointee.dismissal, "raftoral.engine.ExecutionState.dismissal"),
+            isCancelledAfterEnd: raw.pointee.is_cancelled_after_end != 0,
             takenDeliveries: FieldReader.numbers(raw.pointee.n_taken_deliveries, raw.pointee.taken_deliveries),
             standalone: try Standalone.load(raw),
             failedActivities: try FieldReader.list(raw.pointee.n_failed_activities, raw.pointee.failed_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.failed_activities") },
@@ -4705,6 +4760,8 @@ extension ExecutionState: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isCancelledAfterEnd { writer.varint(521, self.isCancelledAfterEnd ? 1 : 0) }
+        if !self.dismissal.isEmpty { writer.text(520, self.dismissal) }
         if !self.answerFingerprints.isEmpty { let mark = writer.count; for element in self.answerFingerprints.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(500, since: mark) }
         if let value = self.turns { do { let mark = writer.count; value.write(to: &writer); writer.header(407, since: mark) } }
         for element in self.earlierUpdates.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(406, since: mark) } }
@@ -6280,7 +6337,9 @@ public struct PendingActivity: ComparedByEncoding {
         @usableFromInline var formerAttemptCount: Int32
         @usableFromInline var returnCount: Int32
         @usableFromInline var returnMessage: String
-        init(scheduledEventID: Int64, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32, scheduledMilliseconds: Int64, attemptMilliseconds: Int64, isQueued: Bool, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, heartbeatDetails: [UInt8], heartbeatMilliseconds: Int64, lastFailure: [UInt8], cancelRequestedEventID: Int64, endedMilliseconds: Int64, pause: ActivityPause?, isReset: Bool, clearsHeartbeat: Bool, tokenCheck: UInt64, optionByteCount: Int64, slot: Slot?, isHeld: Bool, version: String, controlFingerprints: [Int64], hasChangedOptions: Bool, isInDoubt: Bool, formerAttemptCount: Int32, returnCount: Int32, returnMessage: String) {
+        @usableFromInline var waitsOnTimeout: Bool
+        @usableFromInline var overdueIndex: UInt64
+        init(scheduledEventID: Int64, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32, scheduledMilliseconds: Int64, attemptMilliseconds: Int64, isQueued: Bool, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, heartbeatDetails: [UInt8], heartbeatMilliseconds: Int64, lastFailure: [UInt8], cancelRequestedEventID: Int64, endedMilliseconds: Int64, pause: ActivityPause?, isReset: Bool, clearsHeartbeat: Bool, tokenCheck: UInt64, optionByteCount: Int64, slot: Slot?, isHeld: Bool, version: String, controlFingerprints: [Int64], hasChangedOptions: Bool, isInDoubt: Bool, formerAttemptCount: Int32, returnCount: Int32, returnMessage: String, waitsOnTimeout: Bool, overdueIndex: UInt64) {
             self.scheduledEventID = scheduledEventID
             self.attributes = attributes
             self.attempt = attempt
@@ -6310,6 +6369,8 @@ public struct PendingActivity: ComparedByEncoding {
             self.formerAttemptCount = formerAttemptCount
             self.returnCount = returnCount
             self.returnMessage = returnMessage
+            self.waitsOnTimeout = waitsOnTimeout
+            self.overdueIndex = overdueIndex
         }
     }
 
@@ -6453,13 +6514,23 @@ public struct PendingActivity: ComparedByEncoding {
         _read { yield _fields.returnMessage }
         _modify { _own(); yield &_fields.returnMessage }
     }
+    /// The attempt that was handed out last ends only with a report or with its lease.
+    @inlinable public var waitsOnTimeout: Bool {
+        _read { yield _fields.waitsOnTimeout }
+        _modify { _own(); yield &_fields.waitsOnTimeout }
+    }
+    /// `started_index` of the last such attempt that has run beyond its timeout.
+    @inlinable public var overdueIndex: UInt64 {
+        _read { yield _fields.overdueIndex }
+        _modify { _own(); yield &_fields.overdueIndex }
+    }
 
-    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false, version: String = "", controlFingerprints: [Int64] = [], hasChangedOptions: Bool = false, isInDoubt: Bool = false, formerAttemptCount: Int32 = 0, returnCount: Int32 = 0, returnMessage: String = "") {
-        _fields = Fields(scheduledEventID: scheduledEventID, attributes: attributes, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, attemptMilliseconds: attemptMilliseconds, isQueued: isQueued, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, heartbeatDetails: heartbeatDetails, heartbeatMilliseconds: heartbeatMilliseconds, lastFailure: lastFailure, cancelRequestedEventID: cancelRequestedEventID, endedMilliseconds: endedMilliseconds, pause: pause, isReset: isReset, clearsHeartbeat: clearsHeartbeat, tokenCheck: tokenCheck, optionByteCount: optionByteCount, slot: slot, isHeld: isHeld, version: version, controlFingerprints: controlFingerprints, hasChangedOptions: hasChangedOptions, isInDoubt: isInDoubt, formerAttemptCount: formerAttemptCount, returnCount: returnCount, returnMessage: returnMessage)
+    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false, version: String = "", controlFingerprints: [Int64] = [], hasChangedOptions: Bool = false, isInDoubt: Bool = false, formerAttemptCount: Int32 = 0, returnCount: Int32 = 0, returnMessage: String = "", waitsOnTimeout: Bool = false, overdueIndex: UInt64 = 0) {
+        _fields = Fields(scheduledEventID: scheduledEventID, attributes: attributes, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, attemptMilliseconds: attemptMilliseconds, isQueued: isQueued, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, heartbeatDetails: heartbeatDetails, heartbeatMilliseconds: heartbeatMilliseconds, lastFailure: lastFailure, cancelRequestedEventID: cancelRequestedEventID, endedMilliseconds: endedMilliseconds, pause: pause, isReset: isReset, clearsHeartbeat: clearsHeartbeat, tokenCheck: tokenCheck, optionByteCount: optionByteCount, slot: slot, isHeld: isHeld, version: version, controlFingerprints: controlFingerprints, hasChangedOptions: hasChangedOptions, isInDoubt: isInDoubt, formerAttemptCount: formerAttemptCount, returnCount: returnCount, returnMessage: returnMessage, waitsOnTimeout: waitsOnTimeout, overdueIndex: overdueIndex)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, attributes: _fields.attributes, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, attemptMilliseconds: _fields.attemptMilliseconds, isQueued: _fields.isQueued, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, heartbeatDetails: _fields.heartbeatDetails, heartbeatMilliseconds: _fields.heartbeatMilliseconds, lastFailure: _fields.lastFailure, cancelRequestedEventID: _fields.cancelRequestedEventID, endedMilliseconds: _fields.endedMilliseconds, pause: _fields.pause, isReset: _fields.isReset, clearsHeartbeat: _fields.clearsHeartbeat, tokenCheck: _fields.tokenCheck, optionByteCount: _fields.optionByteCount, slot: _fields.slot, isHeld: _fields.isHeld, version: _fields.version, controlFingerprints: _fields.controlFingerprints, hasChangedOptions: _fields.hasChangedOptions, isInDoubt: _fields.isInDoubt, formerAttemptCount: _fields.formerAttemptCount, returnCount: _fields.returnCount, returnMessage: _fields.returnMessage) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, attributes: _fields.attributes, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, attemptMilliseconds: _fields.attemptMilliseconds, isQueued: _fields.isQueued, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, heartbeatDetails: _fields.heartbeatDetails, heartbeatMilliseconds: _fields.heartbeatMilliseconds, lastFailure: _fields.lastFailure, cancelRequestedEventID: _fields.cancelRequestedEventID, endedMilliseconds: _fields.endedMilliseconds, pause: _fields.pause, isReset: _fields.isReset, clearsHeartbeat: _fields.clearsHeartbeat, tokenCheck: _fields.tokenCheck, optionByteCount: _fields.optionByteCount, slot: _fields.slot, isHeld: _fields.isHeld, version: _fields.version, controlFingerprints: _fields.controlFingerprints, hasChangedOptions: _fields.hasChangedOptions, isInDoubt: _fields.isInDoubt, formerAttemptCount: _fields.formerAttemptCount, returnCount: _fields.returnCount, returnMessage: _fields.returnMessage, waitsOnTimeout: _fields.waitsOnTimeout, overdueIndex: _fields.overdueIndex) }
 }
 
 extension PendingActivity: ProtobufMessage {
@@ -6505,11 +6576,15 @@ extension PendingActivity: ProtobufMessage {
             isInDoubt: raw.pointee.is_in_doubt != 0,
             formerAttemptCount: raw.pointee.former_attempt_count,
             returnCount: raw.pointee.return_count,
-            returnMessage: try FieldReader.text(raw.pointee.return_message, "raftoral.engine.PendingActivity.return_message"))
+            returnMessage: try FieldReader.text(raw.pointee.return_message, "raftoral.engine.PendingActivity.return_message"),
+            waitsOnTimeout: raw.pointee.waits_on_timeout != 0,
+            overdueIndex: raw.pointee.overdue_index)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.overdueIndex != 0 { writer.varint(504, UInt64(truncatingIfNeeded: self.overdueIndex)) }
+        if self.waitsOnTimeout { writer.varint(503, self.waitsOnTimeout ? 1 : 0) }
         if !self.returnMessage.isEmpty { writer.text(502, self.returnMessage) }
         if self.returnCount != 0 { writer.varint(501, UInt64(truncatingIfNeeded: self.returnCount)) }
         if self.formerAttemptCount != 0 { writer.varint(500, UInt64(truncatingIfNeeded: self.formerAttemptCount)) }

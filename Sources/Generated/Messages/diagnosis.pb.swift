@@ -35,6 +35,8 @@ public enum WaitReason: ProtobufEnum {
     case stepPaused
     /// The same for a step with a single attempt, which may have acted.
     case stepInDoubt
+    /// The body of a step with a compensation runs on beyond its timeout.
+    case stepOverdue
     /// Only of problems.
     /// an import that is unfinished.
     case `import`
@@ -106,6 +108,7 @@ public enum WaitReason: ProtobufEnum {
         case 171: self = .lost
         case 500: self = .stepPaused
         case 501: self = .stepInDoubt
+        case 502: self = .stepOverdue
         default: self = .unrecognized(rawValue)
         }
     }
@@ -145,6 +148,7 @@ public enum WaitReason: ProtobufEnum {
         case .lost: 171
         case .stepPaused: 500
         case .stepInDoubt: 501
+        case .stepOverdue: 502
         case .unrecognized(let number): number
         }
     }
@@ -723,8 +727,10 @@ public struct RunFailure: WireMessage {
     public var resetRunID: String
     /// The step could have paused instead.
     public var hasUsedUpAttempts: Bool
+    /// Why an operator has dismissed it.
+    public var dismissal: String
 
-    public init(runID: String = "", workflowID: String = "", summary: String = "", step: String = "", cause: String = "", failureMessage: String = "", query: String = "", resetRunID: String = "", hasUsedUpAttempts: Bool = false) {
+    public init(runID: String = "", workflowID: String = "", summary: String = "", step: String = "", cause: String = "", failureMessage: String = "", query: String = "", resetRunID: String = "", hasUsedUpAttempts: Bool = false, dismissal: String = "") {
         self.runID = runID
         self.workflowID = workflowID
         self.summary = summary
@@ -734,6 +740,7 @@ public struct RunFailure: WireMessage {
         self.query = query
         self.resetRunID = resetRunID
         self.hasUsedUpAttempts = hasUsedUpAttempts
+        self.dismissal = dismissal
     }
 }
 
@@ -760,11 +767,13 @@ extension RunFailure: ProtobufMessage {
             failureMessage: try FieldReader.text(raw.pointee.failure_message, "raftoral.RunFailure.failure_message"),
             query: try FieldReader.text(raw.pointee.query, "raftoral.RunFailure.query"),
             resetRunID: try FieldReader.text(raw.pointee.reset_run_id, "raftoral.RunFailure.reset_run_id"),
-            hasUsedUpAttempts: raw.pointee.has_used_up_attempts != 0)
+            hasUsedUpAttempts: raw.pointee.has_used_up_attempts != 0,
+            dismissal: try FieldReader.text(raw.pointee.dismissal, "raftoral.RunFailure.dismissal"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.dismissal.isEmpty { writer.text(10, self.dismissal) }
         if self.hasUsedUpAttempts { writer.varint(9, self.hasUsedUpAttempts ? 1 : 0) }
         if !self.resetRunID.isEmpty { writer.text(8, self.resetRunID) }
         if !self.query.isEmpty { writer.text(7, self.query) }
@@ -1097,8 +1106,14 @@ public struct RepairPlan: WireMessage {
     public var changes: [RepairChange]
     /// What needs consent, at most 10. With consent they are among the warnings, too.
     public var risks: [String]
+    /// To which the risks belong: see `SafetyCondition` in Sources/4-Services/Features/Repairs.
+    public var brokenConditions: [String]
+    /// Something in the family has failed that was not declared final.
+    public var isAccidental: Bool
+    /// Of a repair.
+    public var advice: Optional<Advice>
 
-    public init(workflowID: String = "", runID: String = "", obstacle: String = "", summary: String = "", eventID: Int64 = 0, faultEventID: Int64 = 0, repeatedSteps: [RepeatedStep] = [], keptStepCount: UInt64 = 0, warnings: [String] = [], needsRepeats: Bool = false, changes: [RepairChange] = [], risks: [String] = []) {
+    public init(workflowID: String = "", runID: String = "", obstacle: String = "", summary: String = "", eventID: Int64 = 0, faultEventID: Int64 = 0, repeatedSteps: [RepeatedStep] = [], keptStepCount: UInt64 = 0, warnings: [String] = [], needsRepeats: Bool = false, changes: [RepairChange] = [], risks: [String] = [], brokenConditions: [String] = [], isAccidental: Bool = false, advice: Advice? = nil) {
         self.workflowID = workflowID
         self.runID = runID
         self.obstacle = obstacle
@@ -1111,6 +1126,9 @@ public struct RepairPlan: WireMessage {
         self.needsRepeats = needsRepeats
         self.changes = changes
         self.risks = risks
+        self.brokenConditions = brokenConditions
+        self.isAccidental = isAccidental
+        self.advice = advice
     }
 }
 
@@ -1140,11 +1158,17 @@ extension RepairPlan: ProtobufMessage {
             warnings: try FieldReader.list(raw.pointee.n_warnings, raw.pointee.warnings) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.warnings") },
             needsRepeats: raw.pointee.needs_repeats != 0,
             changes: try FieldReader.list(raw.pointee.n_changes, raw.pointee.changes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RepairPlan.changes") },
-            risks: try FieldReader.list(raw.pointee.n_risks, raw.pointee.risks) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.risks") })
+            risks: try FieldReader.list(raw.pointee.n_risks, raw.pointee.risks) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.risks") },
+            brokenConditions: try FieldReader.list(raw.pointee.n_broken_conditions, raw.pointee.broken_conditions) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.broken_conditions") },
+            isAccidental: raw.pointee.is_accidental != 0,
+            advice: try FieldReader.message(raw.pointee.advice))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.advice { do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) } }
+        if self.isAccidental { writer.varint(14, self.isAccidental ? 1 : 0) }
+        for element in self.brokenConditions.reversed() { writer.text(13, element) }
         for element in self.risks.reversed() { writer.text(12, element) }
         for element in self.changes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(11, since: mark) } }
         if self.needsRepeats { writer.varint(10, self.needsRepeats ? 1 : 0) }
@@ -1157,6 +1181,379 @@ extension RepairPlan: ProtobufMessage {
         if !self.obstacle.isEmpty { writer.text(3, self.obstacle) }
         if !self.runID.isEmpty { writer.text(2, self.runID) }
         if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
+    }
+}
+
+/// What to do about a run that has failed or no longer replays.
+public struct Advice: WireMessage {
+    /// Repair, copy or dismiss. The node would accept it now, without consent. Empty: none.
+    public var action: String
+    /// Why; it leads up to the command of the action.
+    public var text: String
+
+    public init(action: String = "", text: String = "") {
+        self.action = action
+        self.text = text
+    }
+}
+
+extension Advice: ProtobufMessage {
+    public typealias Raw = Raftoral__Advice
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__advice__init(raw) }
+    public static var protobufName: StaticString { "raftoral.Advice" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__advice__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            action: try FieldReader.text(raw.pointee.action, "raftoral.Advice.action"),
+            text: try FieldReader.text(raw.pointee.text, "raftoral.Advice.text"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.text.isEmpty { writer.text(2, self.text) }
+        if !self.action.isEmpty { writer.text(1, self.action) }
+    }
+}
+
+public struct PlanCopyRequest: WireMessage {
+    public var namespace: String
+    public var workflowID: String
+    /// As in PlanRepairRequest.
+    public var run: String
+    public var allowsRepeats: Bool
+    /// Empty: the same.
+    public var newWorkflowID: String
+
+    public init(namespace: String = "", workflowID: String = "", run: String = "", allowsRepeats: Bool = false, newWorkflowID: String = "") {
+        self.namespace = namespace
+        self.workflowID = workflowID
+        self.run = run
+        self.allowsRepeats = allowsRepeats
+        self.newWorkflowID = newWorkflowID
+    }
+}
+
+extension PlanCopyRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__PlanCopyRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__plan_copy_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.PlanCopyRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__plan_copy_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.PlanCopyRequest.namespace"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.PlanCopyRequest.workflow_id"),
+            run: try FieldReader.text(raw.pointee.run, "raftoral.PlanCopyRequest.run"),
+            allowsRepeats: raw.pointee.allows_repeats != 0,
+            newWorkflowID: try FieldReader.text(raw.pointee.new_workflow_id, "raftoral.PlanCopyRequest.new_workflow_id"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.newWorkflowID.isEmpty { writer.text(5, self.newWorkflowID) }
+        if self.allowsRepeats { writer.varint(4, self.allowsRepeats ? 1 : 0) }
+        if !self.run.isEmpty { writer.text(3, self.run) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct PlanCopyResponse: WireMessage {
+    /// Its changes are what the family has done, and what it has undone.
+    public var plan: Optional<RepairPlan>
+    /// After the start, so that nobody repairs or copies the original, too.
+    public var shouldDismiss: Bool
+
+    public init(plan: RepairPlan? = nil, shouldDismiss: Bool = false) {
+        self.plan = plan
+        self.shouldDismiss = shouldDismiss
+    }
+}
+
+extension PlanCopyResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__PlanCopyResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__plan_copy_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.PlanCopyResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__plan_copy_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            plan: try FieldReader.message(raw.pointee.plan),
+            shouldDismiss: raw.pointee.should_dismiss != 0)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.shouldDismiss { writer.varint(2, self.shouldDismiss ? 1 : 0) }
+        if let value = self.plan { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
+    }
+}
+
+public struct DismissFailureRequest: WireMessage {
+    public var namespace: String
+    public var workflowID: String
+    /// Empty: the newest run of the workflow.
+    public var runUUID: String
+    public var reason: String
+
+    public init(namespace: String = "", workflowID: String = "", runUUID: String = "", reason: String = "") {
+        self.namespace = namespace
+        self.workflowID = workflowID
+        self.runUUID = runUUID
+        self.reason = reason
+    }
+}
+
+extension DismissFailureRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__DismissFailureRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__dismiss_failure_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DismissFailureRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__dismiss_failure_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.DismissFailureRequest.namespace"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.DismissFailureRequest.workflow_id"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.DismissFailureRequest.run_uuid"),
+            reason: try FieldReader.text(raw.pointee.reason, "raftoral.DismissFailureRequest.reason"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(4, self.reason) }
+        if !self.runUUID.isEmpty { writer.text(3, self.runUUID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct DismissFailureResponse: WireMessage {
+    public init() {
+    }
+}
+
+extension DismissFailureResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__DismissFailureResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__dismiss_failure_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DismissFailureResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__dismiss_failure_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+    }
+}
+
+public struct StartBatchDismissalRequest: WireMessage {
+    public var namespace: String
+    public var query: String
+    public var jobID: String
+    public var reason: String
+    public var identity: String
+    /// 0: the default of batch jobs.
+    public var runsPerSecond: Double
+
+    public init(namespace: String = "", query: String = "", jobID: String = "", reason: String = "", identity: String = "", runsPerSecond: Double = 0) {
+        self.namespace = namespace
+        self.query = query
+        self.jobID = jobID
+        self.reason = reason
+        self.identity = identity
+        self.runsPerSecond = runsPerSecond
+    }
+}
+
+extension StartBatchDismissalRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__StartBatchDismissalRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__start_batch_dismissal_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.StartBatchDismissalRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__start_batch_dismissal_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.StartBatchDismissalRequest.namespace"),
+            query: try FieldReader.text(raw.pointee.query, "raftoral.StartBatchDismissalRequest.query"),
+            jobID: try FieldReader.text(raw.pointee.job_id, "raftoral.StartBatchDismissalRequest.job_id"),
+            reason: try FieldReader.text(raw.pointee.reason, "raftoral.StartBatchDismissalRequest.reason"),
+            identity: try FieldReader.text(raw.pointee.identity, "raftoral.StartBatchDismissalRequest.identity"),
+            runsPerSecond: raw.pointee.runs_per_second)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.runsPerSecond != 0 { writer.fixed64(6, self.runsPerSecond.bitPattern) }
+        if !self.identity.isEmpty { writer.text(5, self.identity) }
+        if !self.reason.isEmpty { writer.text(4, self.reason) }
+        if !self.jobID.isEmpty { writer.text(3, self.jobID) }
+        if !self.query.isEmpty { writer.text(2, self.query) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct StartBatchDismissalResponse: WireMessage {
+    public init() {
+    }
+}
+
+extension StartBatchDismissalResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__StartBatchDismissalResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__start_batch_dismissal_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.StartBatchDismissalResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__start_batch_dismissal_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+    }
+}
+
+public struct StartBatchResetRequest: WireMessage {
+    public var namespace: String
+    public var query: String
+    /// Instead of a filter.
+    public var workflowIDs: [String]
+    /// First-task or last-task.
+    public var resetTo: String
+    public var allowsRepeats: Bool
+    public var jobID: String
+    public var reason: String
+    public var identity: String
+    /// 0: the default of batch jobs.
+    public var runsPerSecond: Double
+
+    public init(namespace: String = "", query: String = "", workflowIDs: [String] = [], resetTo: String = "", allowsRepeats: Bool = false, jobID: String = "", reason: String = "", identity: String = "", runsPerSecond: Double = 0) {
+        self.namespace = namespace
+        self.query = query
+        self.workflowIDs = workflowIDs
+        self.resetTo = resetTo
+        self.allowsRepeats = allowsRepeats
+        self.jobID = jobID
+        self.reason = reason
+        self.identity = identity
+        self.runsPerSecond = runsPerSecond
+    }
+}
+
+extension StartBatchResetRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__StartBatchResetRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__start_batch_reset_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.StartBatchResetRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__start_batch_reset_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.StartBatchResetRequest.namespace"),
+            query: try FieldReader.text(raw.pointee.query, "raftoral.StartBatchResetRequest.query"),
+            workflowIDs: try FieldReader.list(raw.pointee.n_workflow_ids, raw.pointee.workflow_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.StartBatchResetRequest.workflow_ids") },
+            resetTo: try FieldReader.text(raw.pointee.reset_to, "raftoral.StartBatchResetRequest.reset_to"),
+            allowsRepeats: raw.pointee.allows_repeats != 0,
+            jobID: try FieldReader.text(raw.pointee.job_id, "raftoral.StartBatchResetRequest.job_id"),
+            reason: try FieldReader.text(raw.pointee.reason, "raftoral.StartBatchResetRequest.reason"),
+            identity: try FieldReader.text(raw.pointee.identity, "raftoral.StartBatchResetRequest.identity"),
+            runsPerSecond: raw.pointee.runs_per_second)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.runsPerSecond != 0 { writer.fixed64(9, self.runsPerSecond.bitPattern) }
+        if !self.identity.isEmpty { writer.text(8, self.identity) }
+        if !self.reason.isEmpty { writer.text(7, self.reason) }
+        if !self.jobID.isEmpty { writer.text(6, self.jobID) }
+        if self.allowsRepeats { writer.varint(5, self.allowsRepeats ? 1 : 0) }
+        if !self.resetTo.isEmpty { writer.text(4, self.resetTo) }
+        for element in self.workflowIDs.reversed() { writer.text(3, element) }
+        if !self.query.isEmpty { writer.text(2, self.query) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct StartBatchResetResponse: WireMessage {
+    public init() {
+    }
+}
+
+extension StartBatchResetResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__StartBatchResetResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__start_batch_reset_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.StartBatchResetResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__start_batch_reset_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -1368,13 +1765,19 @@ public struct PlanBatchRepairRequest: WireMessage {
     /// As in PlanRepairRequest, as is the next field.
     public var decidesAgain: Bool
     public var steps: [String]
+    /// Not empty: describes StartBatchReset instead.
+    public var resetTo: String
+    /// 0: 200.
+    public var planCountMax: UInt32
 
-    public init(namespace: String = "", query: String = "", allowsRepeats: Bool = false, decidesAgain: Bool = false, steps: [String] = []) {
+    public init(namespace: String = "", query: String = "", allowsRepeats: Bool = false, decidesAgain: Bool = false, steps: [String] = [], resetTo: String = "", planCountMax: UInt32 = 0) {
         self.namespace = namespace
         self.query = query
         self.allowsRepeats = allowsRepeats
         self.decidesAgain = decidesAgain
         self.steps = steps
+        self.resetTo = resetTo
+        self.planCountMax = planCountMax
     }
 }
 
@@ -1397,11 +1800,15 @@ extension PlanBatchRepairRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "raftoral.PlanBatchRepairRequest.query"),
             allowsRepeats: raw.pointee.allows_repeats != 0,
             decidesAgain: raw.pointee.decides_again != 0,
-            steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.PlanBatchRepairRequest.steps") })
+            steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.PlanBatchRepairRequest.steps") },
+            resetTo: try FieldReader.text(raw.pointee.reset_to, "raftoral.PlanBatchRepairRequest.reset_to"),
+            planCountMax: raw.pointee.plan_count_max)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.planCountMax != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.planCountMax)) }
+        if !self.resetTo.isEmpty { writer.text(6, self.resetTo) }
         for element in self.steps.reversed() { writer.text(5, element) }
         if self.decidesAgain { writer.varint(4, self.decidesAgain ? 1 : 0) }
         if self.allowsRepeats { writer.varint(3, self.allowsRepeats ? 1 : 0) }
@@ -1419,14 +1826,20 @@ public struct PlanBatchRepairResponse: WireMessage {
     public var repeatedSteps: [RepeatedStep]
     public var warnings: [String]
     public var changes: [RepairChange]
+    /// The cluster has obeyed `reset_to`. Below protocol level 10 it does not.
+    public var judgesResets: Bool
+    /// For the runs together.
+    public var advice: Optional<Advice>
 
-    public init(count: UInt64 = 0, plans: [RepairPlan] = [], repairableCount: UInt64 = 0, repeatedSteps: [RepeatedStep] = [], warnings: [String] = [], changes: [RepairChange] = []) {
+    public init(count: UInt64 = 0, plans: [RepairPlan] = [], repairableCount: UInt64 = 0, repeatedSteps: [RepeatedStep] = [], warnings: [String] = [], changes: [RepairChange] = [], judgesResets: Bool = false, advice: Advice? = nil) {
         self.count = count
         self.plans = plans
         self.repairableCount = repairableCount
         self.repeatedSteps = repeatedSteps
         self.warnings = warnings
         self.changes = changes
+        self.judgesResets = judgesResets
+        self.advice = advice
     }
 }
 
@@ -1450,11 +1863,15 @@ extension PlanBatchRepairResponse: ProtobufMessage {
             repairableCount: raw.pointee.repairable_count,
             repeatedSteps: try FieldReader.list(raw.pointee.n_repeated_steps, raw.pointee.repeated_steps) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.PlanBatchRepairResponse.repeated_steps") },
             warnings: try FieldReader.list(raw.pointee.n_warnings, raw.pointee.warnings) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.PlanBatchRepairResponse.warnings") },
-            changes: try FieldReader.list(raw.pointee.n_changes, raw.pointee.changes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.PlanBatchRepairResponse.changes") })
+            changes: try FieldReader.list(raw.pointee.n_changes, raw.pointee.changes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.PlanBatchRepairResponse.changes") },
+            judgesResets: raw.pointee.judges_resets != 0,
+            advice: try FieldReader.message(raw.pointee.advice))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.advice { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if self.judgesResets { writer.varint(7, self.judgesResets ? 1 : 0) }
         for element in self.changes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
         for element in self.warnings.reversed() { writer.text(5, element) }
         for element in self.repeatedSteps.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
@@ -3425,6 +3842,10 @@ public enum RepairServicePath {
     public static let repairRun = "/raftoral.RepairService/RepairRun"
     public static let planBatchRepair = "/raftoral.RepairService/PlanBatchRepair"
     public static let startBatchRepair = "/raftoral.RepairService/StartBatchRepair"
+    public static let planCopy = "/raftoral.RepairService/PlanCopy"
+    public static let startBatchReset = "/raftoral.RepairService/StartBatchReset"
+    public static let dismissFailure = "/raftoral.RepairService/DismissFailure"
+    public static let startBatchDismissal = "/raftoral.RepairService/StartBatchDismissal"
     public static let startBatchPause = "/raftoral.RepairService/StartBatchPause"
     public static let selectBatchRuns = "/raftoral.RepairService/SelectBatchRuns"
 }
@@ -3450,6 +3871,30 @@ extension PlanBatchRepairRequest: MethodRequest {
 extension StartBatchRepairRequest: MethodRequest {
     package typealias Answer = StartBatchRepairResponse
     package static var methodPath: String { RepairServicePath.startBatchRepair }
+    package var requestedNamespace: String { namespace }
+}
+
+extension PlanCopyRequest: MethodRequest {
+    package typealias Answer = PlanCopyResponse
+    package static var methodPath: String { RepairServicePath.planCopy }
+    package var requestedNamespace: String { namespace }
+}
+
+extension StartBatchResetRequest: MethodRequest {
+    package typealias Answer = StartBatchResetResponse
+    package static var methodPath: String { RepairServicePath.startBatchReset }
+    package var requestedNamespace: String { namespace }
+}
+
+extension DismissFailureRequest: MethodRequest {
+    package typealias Answer = DismissFailureResponse
+    package static var methodPath: String { RepairServicePath.dismissFailure }
+    package var requestedNamespace: String { namespace }
+}
+
+extension StartBatchDismissalRequest: MethodRequest {
+    package typealias Answer = StartBatchDismissalResponse
+    package static var methodPath: String { RepairServicePath.startBatchDismissal }
     package var requestedNamespace: String { namespace }
 }
 

@@ -114,8 +114,12 @@ public struct ExamineRelativeRequest: WireMessage {
     public var resetRequest: [UInt8]
     public var decidesAgain: Bool
     public var steps: [String]
+    /// The answer has what the newest run of this child has done.
+    public var isForCopy: Bool
+    /// Of that child, if a durable function has started it.
+    public var title: String
 
-    public init(namespace: String = "", workflowID: String = "", run: String = "", initiatedEventID: Int64 = 0, level: UInt32 = 0, allowsRepeats: Bool = false, resetRequest: [UInt8] = [], decidesAgain: Bool = false, steps: [String] = []) {
+    public init(namespace: String = "", workflowID: String = "", run: String = "", initiatedEventID: Int64 = 0, level: UInt32 = 0, allowsRepeats: Bool = false, resetRequest: [UInt8] = [], decidesAgain: Bool = false, steps: [String] = [], isForCopy: Bool = false, title: String = "") {
         self.namespace = namespace
         self.workflowID = workflowID
         self.run = run
@@ -125,6 +129,8 @@ public struct ExamineRelativeRequest: WireMessage {
         self.resetRequest = resetRequest
         self.decidesAgain = decidesAgain
         self.steps = steps
+        self.isForCopy = isForCopy
+        self.title = title
     }
 }
 
@@ -151,11 +157,15 @@ extension ExamineRelativeRequest: ProtobufMessage {
             allowsRepeats: raw.pointee.allows_repeats != 0,
             resetRequest: FieldReader.bytes(raw.pointee.reset_request),
             decidesAgain: raw.pointee.decides_again != 0,
-            steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.ExamineRelativeRequest.steps") })
+            steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.ExamineRelativeRequest.steps") },
+            isForCopy: raw.pointee.is_for_copy != 0,
+            title: try FieldReader.text(raw.pointee.title, "raftoral.ExamineRelativeRequest.title"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.title.isEmpty { writer.text(11, self.title) }
+        if self.isForCopy { writer.varint(10, self.isForCopy ? 1 : 0) }
         for element in self.steps.reversed() { writer.text(9, element) }
         if self.decidesAgain { writer.varint(8, self.decidesAgain ? 1 : 0) }
         if !self.resetRequest.isEmpty { writer.bytes(7, self.resetRequest) }

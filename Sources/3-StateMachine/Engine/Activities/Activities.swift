@@ -104,7 +104,7 @@ package struct ActivityPart: RunPart {
         _ change: inout Change
     ) -> Int64 {
         var activity = asked
-        activity.fillTimeouts(runTimeout: timeoutMax(change.rules))
+        activity.fillTimeouts(runTimeout: timeoutMax(change.rules), waitsOnTimeout: waitsOnTimeout(asked, change.rules))
         activity.retryPolicy = (asked.retryPolicy ?? Temporal.RetryPolicy()).filled
         let queue = activity.taskQueue.name
         activity.taskQueue = .normal(queue.isEmpty ? run.request.taskQueue.name : queue)
@@ -316,6 +316,10 @@ package struct ActivityPart: RunPart {
         guard let timeout else {
             modify(index) { $0.isQueued = true }
             announce(activity.scheduledEventID, &change)
+            return true
+        }
+        if timeout == .startToClose, activity.outlastsTimeout {
+            modify(index) { $0.overdueIndex = $0.startedIndex }
             return true
         }
         let isExact = change.rules.reportsTimeoutsExactly

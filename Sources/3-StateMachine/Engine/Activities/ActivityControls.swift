@@ -152,13 +152,17 @@ extension ActivityPart {
         if attributes.taskQueue?.name.isEmpty ?? true { throw .invalid("the activity needs a task queue") }
         if let reason = Validation.activity(attributes, run.limits) { throw .invalid(reason) }
         if change.rules.takesAllOptionPaths { try Validation.refuse(for: Validation.priority(asked.priority ?? [])) }
-        attributes.fillTimeouts(runTimeout: timeoutMax(change.rules))
+        let waits = waitsOnTimeout(self[index].attributes, change.rules)
+        attributes.fillTimeouts(runTimeout: timeoutMax(change.rules), waitsOnTimeout: waits)
         attributes.retryPolicy = attributes.retryPolicy?.filled
-        // Tools that replace the whole policy do not know of the choice in it.
+        // Tools that replace the whole policy do not know of the choices in it.
         if change.rules.pausesSteps, attributes.retryPolicy?.onMaxAttempts == nil,
             let choice = self[index].attributes.retryPolicy?.onMaxAttempts
         {
             attributes.retryPolicy?.nonRetryableErrorTypes.append(choice.errorType)
+        }
+        if waits, attributes.retryPolicy?.waitsOnTimeout == false {
+            attributes.retryPolicy?.nonRetryableErrorTypes.append(Temporal.RetryPolicy.waitsOnTimeoutEntry)
         }
         if !change.rules.fillsAllFields, attributes.priority == [] { attributes.priority = nil }
         let addedByteCount = attributes.optionByteCount - Int(self[index].optionByteCount)

@@ -31,8 +31,10 @@ extension ActivityPart {
         let (entry, now, check) = (change.index, change.now, run.makeTokenCheck(change))
         let slot = try run.slot.attemptSlot(for: self[index], change.rules)
         if let slot { run.namespace?.count(1, for: slot, isOfRuns: false) }
+        let waits = waitsOnTimeout(self[index].attributes, change.rules)
         modify(index) {
             $0.slot = slot
+            $0.waitsOnTimeout = waits
             $0.startedIndex = entry
             $0.startedMilliseconds = now
             $0.heartbeatMilliseconds = now

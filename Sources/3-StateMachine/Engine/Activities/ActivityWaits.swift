@@ -2,8 +2,8 @@ import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 extension ActivityPart {
-    /// The run waits for the first activity that needs an answer; else for the first that fails; else for the one that has waited
-    /// longest for a worker; else for any.
+    /// The run waits for the first activity that needs an answer; else for the first that is overdue or fails; else for the one
+    /// that has waited longest for a worker; else for any.
     var wait: Wait? {
         if let paused = open.first(where: \.isExhausted) {
             // A job can answer the others, so they must show.
@@ -12,6 +12,7 @@ extension ActivityPart {
         }
         var chosen: PendingActivity?
         for activity in run.activityMemory.open {
+            if activity.isOverdue { return activity.waitForEnd }
             if activity.isReturnedRepeatedly, activity.pause == nil { return activity.waitForBeginning }
             if activity.countedAttempt >= 3, activity.pause == nil {
                 let failure = Temporal.Failure(reading: activity.lastFailure)
@@ -27,6 +28,14 @@ extension ActivityPart {
 
 extension PendingActivity {
     fileprivate var urgency: (Int, Int64) { (isWaiting ? 0 : pause == nil ? 1 : 2, attemptMilliseconds) }
+
+    fileprivate var waitForEnd: Wait {
+        var wait = wait(.stepOverdue)
+        wait.sinceMilliseconds = startedMilliseconds + attributes.startToCloseTimeout.milliseconds
+        wait.failingActivity = wait.name
+        wait.cause = identity.shortened(to: Trouble.nameByteCountMax)
+        return wait
+    }
 
     fileprivate var waitForBeginning: Wait {
         var wait = wait(.activityFails)

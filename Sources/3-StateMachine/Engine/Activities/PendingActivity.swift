@@ -39,7 +39,7 @@ extension PendingActivity {
         }
         // Among equal deadlines, the one that is considered first wins.
         switch phase {
-        case .started: consider(startedMilliseconds, attributes.startToCloseTimeout.milliseconds, .startToClose)
+        case .started: consider(startedMilliseconds, attemptMillisecondsMax, .startToClose)
         case .queued: consider(attemptMilliseconds, attributes.scheduleToStartTimeout.milliseconds, .scheduleToStart)
         case .backingOff: consider(attemptMilliseconds, 0, nil)
         case .paused: if pause?.keepsDeadline != true { return nil }
@@ -61,11 +61,13 @@ extension Temporal.ScheduleActivityTaskCommandAttributes {
     }
 
     /// Schedule-to-close, or else the run's timeout, is the default and the bound of the other timeouts.
-    mutating func fillTimeouts(runTimeout: Int64) {
+    /// - Parameter waitsOnTimeout: an attempt may outlast its timeout, so that does not bound its lease.
+    mutating func fillTimeouts(runTimeout: Int64, waitsOnTimeout: Bool = false) {
         let close = shorter(scheduleToCloseTimeout.milliseconds, runTimeout)
         let start = shorter(startToCloseTimeout.milliseconds, close)
         let wait = shorter(scheduleToStartTimeout.milliseconds, close)
-        let beat = heartbeatTimeout.milliseconds == 0 ? 0 : shorter(heartbeatTimeout.milliseconds, start)
+        let lease = heartbeatTimeout.milliseconds
+        let beat = lease == 0 ? 0 : shorter(lease, waitsOnTimeout ? close : start)
         scheduleToCloseTimeout = Temporal.Duration(milliseconds: close)
         startToCloseTimeout = Temporal.Duration(milliseconds: start)
         scheduleToStartTimeout = Temporal.Duration(milliseconds: wait)

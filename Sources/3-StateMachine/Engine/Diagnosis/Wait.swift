@@ -12,14 +12,17 @@ package struct Wait: Sendable {
         case messageLimit = 150
         case held = 180
         case otherShard = 400, lost
-        case stepPaused = 500, stepInDoubt
+        case stepPaused = 500, stepInDoubt, stepOverdue
 
         /// Whether runs that wait for this are stuck, or become so with time.
         package var mayBeStuck: Bool {
             rawValue <= Self.activityFails.rawValue || self == .queuedOperation || self == .operationFails
                 || self == .messageLimit || self == .held || self == .otherShard || self == .lost
-                || self == .stepPaused || self == .stepInDoubt
+                || self == .stepPaused || self == .stepInDoubt || self == .stepOverdue
         }
+
+        /// Whether a worker may be busy with an attempt of such a run.
+        package var occupiesWorker: Bool { self == .activity || self == .stepOverdue }
     }
 
     package static let nonDeterminism = "non-determinism"
@@ -37,7 +40,8 @@ package struct Wait: Sendable {
     package var queue: String
     /// The activity that fails or needs an answer, or the Nexus endpoint that fails or has not answered.
     package var failingActivity = ""
-    /// One of the constants, the type of the failure, or the version to which the run is pinned. Empty: it is not known.
+    /// One of the constants, the type of the failure, the version to which the run is pinned, or the worker that has an
+    /// overdue attempt. Empty: it is not known.
     package var cause = ""
 
     /// 0: the state does not tell.

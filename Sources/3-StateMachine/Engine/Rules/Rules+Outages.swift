@@ -2,6 +2,10 @@
 extension Rules {
     /// A step whose attempts are used up can pause. Before: it failed, whatever it or its namespace had chosen.
     package var pausesSteps: Bool { isLevel10 }
+    /// A run that has ended without a result keeps a cancellation, and takes a version for its repair. Before: it never changed.
+    package var decidesAboutEndedRuns: Bool { isLevel10 }
     /// A worker can return an attempt that it has not begun. Before: that used the attempt up.
     var takesAttemptsBack: Bool { isLevel10 }
+    /// A step can ask that only a report or the lease ends its attempts. Before: the timeout ended them, too.
+    var waitsForOverdueAttempts: Bool { isLevel10 }
 }

@@ -51,7 +51,7 @@ struct Explanation {
             case .held, .otherShard, .lost: [cause]
             case .limit: [group.kind == .admission ? type : queue, cause]
             case .workflowTaskFails, .messageLimit: [type, cause]
-            case .activityFails, .operationFails, .stepPaused, .stepInDoubt:
+            case .activityFails, .operationFails, .stepPaused, .stepInDoubt, .stepOverdue:
                 [(WaitColumn.activity.rawValue, group.activity), cause]
             case .noHandler: [(WaitColumn.activity.rawValue, group.activity)]
             default: []
@@ -124,6 +124,9 @@ struct Explanation {
         case .stepPaused: return "Step \(name) has used up its attempts, and is paused\(failure(group.cause))"
         case .stepInDoubt:
             return "Step \(name) is paused, and its single attempt may have acted\(failure(group.cause))"
+        case .stepOverdue:
+            let host = group.cause.isEmpty ? "" : " on \(isSwift ? "node" : "worker") \(group.cause.inQuotes)"
+            return "Step \(name) has timed out, but its body still runs\(host). Its retry or compensation waits for it."
         case .activityFails:
             if group.cause == Wait.notBegun { return "Workers cannot begin step \(name)\(failure())" }
             if group.cause == Wait.unknownType { return "Unknown activity type \(name)\(failure())" }
@@ -185,6 +188,9 @@ struct Explanation {
             return "Fix what the step depends on, and retry it. Or complete it with a result, or fail it."
         case .stepInDoubt:
             return "Find out whether each has acted. If so, complete it with its result. If not, retry it or fail it."
+        case .stepOverdue:
+            return "If the body hangs, \(isSwift ? "restart that node" : "end that worker's process"). "
+                + "The attempt then ends with its lease. Give the body's calls timeouts of their own."
         case .activityFails where group.cause == Wait.notBegun:
             return "Deploy the code that these runs need, or roll back. No attempt is used up meanwhile."
         case .activityFails where isSwift: return "Fix what the step depends on. It is retried automatically."

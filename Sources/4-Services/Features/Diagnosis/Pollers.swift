@@ -14,9 +14,10 @@ struct QueueName: Hashable, Sendable {
     }
 
     init(_ group: WaitGroup) {
-        let isForActivities = [.queuedActivity, .activityFails, .activity, .paused, .stepPaused, .stepInDoubt].contains(
-            group.kind)
-        self.init(group.namespace, group.queue, isForActivities: isForActivities)
+        let ofActivities: [Wait.Kind] = [
+            .queuedActivity, .activityFails, .activity, .paused, .stepPaused, .stepInDoubt, .stepOverdue,
+        ]
+        self.init(group.namespace, group.queue, isForActivities: ofActivities.contains(group.kind))
     }
 }
 

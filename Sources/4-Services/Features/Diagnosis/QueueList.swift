@@ -17,7 +17,7 @@ extension WaitSurvey {
         func change(_ queue: QueueName, _ body: (inout QueueReport) -> Void) {
             body(&reports[queue, default: QueueReport(name: queue.name.text, isForActivities: queue.isForActivities)])
         }
-        for queue in entries.lazy.filter({ $0.group.kind == .activity }).map({ QueueName($0.group) }) {
+        for queue in entries.lazy.filter(\.group.kind.occupiesWorker).map({ QueueName($0.group) }) {
             change(queue) { _ in }
         }
         let lacksVersion = Set(entries.lazy.filter { $0.reason == .noWorker }.map { QueueName($0.group) })

@@ -134,7 +134,7 @@ struct WaitSurvey {
             let queue = QueueName(entry.group)
             if let own = entry.oldest, oldest[queue].map({ own < $0 }) ?? true { oldest[queue] = own }
         }
-        let running = Set(entries.lazy.filter { $0.group.kind == .activity }.map { QueueName($0.group) })
+        let running = Set(entries.lazy.filter(\.group.kind.occupiesWorker).map { QueueName($0.group) })
         for (queue, task) in oldest where queue.isForActivities && pollers[queue] == nil {
             let isRunning = try run(task.run)?.hasStartedActivity(in: queue)
             if running.contains(queue) || isRunning == true { busyQueues.insert(queue) }
@@ -176,7 +176,7 @@ extension WaitGroup {
 extension WaitReason {
     static let stuck: [WaitReason] = [
         .noWorker, .workflowTaskFails, .activityFails, .backlog, .limit, .operationFails, .noHandler, .messageLimit,
-        .held, .otherShard, .lost, .stepPaused, .stepInDoubt,
+        .held, .otherShard, .lost, .stepPaused, .stepInDoubt, .stepOverdue,
     ]
     static let all =
         stuck + [.queued, .workflowTask, .activity, .paused, .child, .timer, .delayedStart, .signal]
@@ -203,6 +203,7 @@ extension WaitReason {
             case .lost: .lost
             case .stepPaused: .stepPaused
             case .stepInDoubt: .stepInDoubt
+            case .stepOverdue: .stepOverdue
             case .messageLimit: .messageLimit
             }
     }

@@ -88,6 +88,7 @@ typedef struct Raftoral__Engine__UpdateExecution Raftoral__Engine__UpdateExecuti
 typedef struct Raftoral__Engine__ResetExecution Raftoral__Engine__ResetExecution;
 typedef struct Raftoral__Engine__ResetExecution__LastChildRunsEntry Raftoral__Engine__ResetExecution__LastChildRunsEntry;
 typedef struct Raftoral__Engine__Repair Raftoral__Engine__Repair;
+typedef struct Raftoral__Engine__DismissFailure Raftoral__Engine__DismissFailure;
 typedef struct Raftoral__Engine__Origin Raftoral__Engine__Origin;
 typedef struct Raftoral__Engine__LateOperation Raftoral__Engine__LateOperation;
 typedef struct Raftoral__Engine__FailedActivity Raftoral__Engine__FailedActivity;
@@ -333,7 +334,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_DOUBTING = 404,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DECIDE_ATTEMPT = 405,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_SET_GATE = 406,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANSWER_STEP = 500
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANSWER_STEP = 500,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DISMISS_FAILURE = 520
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -617,6 +619,7 @@ struct  Raftoral__Engine__ExecutionCommand
      * from protocol level 10 on
      */
     Raftoral__Engine__AnswerStep *answer_step;
+    Raftoral__Engine__DismissFailure *dismiss_failure;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -1599,10 +1602,18 @@ struct  Raftoral__Engine__BatchVariant
   Raftoral__Engine__StepAnswer answer;
   ProtobufCBinaryData result;
   protobuf_c_boolean even_if_acted;
+  /*
+   * a reset to a workflow task needs the verdict of its run, and `allows_repeats` counts for that
+   */
+  protobuf_c_boolean judges_resets;
+  /*
+   * the job dismisses the ended runs that its request names for a cancellation
+   */
+  protobuf_c_boolean dismisses;
 };
 #define RAFTORAL__ENGINE__BATCH_VARIANT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_variant__descriptor) \
-    , 0, 0, 0, 0, 0,NULL, RAFTORAL__ENGINE__STEP_ANSWER__STEP_ANSWER_UNSPECIFIED, {0,NULL}, 0 }
+    , 0, 0, 0, 0, 0,NULL, RAFTORAL__ENGINE__STEP_ANSWER__STEP_ANSWER_UNSPECIFIED, {0,NULL}, 0, 0, 0 }
 
 
 /*
@@ -2139,10 +2150,28 @@ struct  Raftoral__Engine__Repair
    * the latest deadline among the timers that fire at once. A job's consent must be newer
    */
   int64_t due_milliseconds;
+  /*
+   * from protocol level 10 on: the run was dismissed, or cancelled after its end
+   */
+  protobuf_c_boolean was_called_off;
 };
 #define RAFTORAL__ENGINE__REPAIR__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__repair__descriptor) \
-    , 0, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0, 0, 0, 0 }
+    , 0, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0, 0, 0, 0, 0 }
+
+
+/*
+ * Takes a run that has failed, timed out or was terminated out of its failure group. To run it again then needs consent.
+ */
+struct  Raftoral__Engine__DismissFailure
+{
+  ProtobufCMessage base;
+  Temporal__Api__Common__V1__WorkflowExecution *execution;
+  char *reason;
+};
+#define RAFTORAL__ENGINE__DISMISS_FAILURE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__dismiss_failure__descriptor) \
+    , NULL, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -2838,6 +2867,11 @@ struct  Raftoral__Engine__ExecutionState
   size_t n_answer_fingerprints;
   int64_t *answer_fingerprints;
   /*
+   * from protocol level 10 on, as is the next field: why an operator has dismissed it
+   */
+  char *dismissal;
+  protobuf_c_boolean is_cancelled_after_end;
+  /*
    * the last completions from other groups that its chain has taken
    */
   size_t n_taken_deliveries;
@@ -2905,7 +2939,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -3583,10 +3617,18 @@ struct  Raftoral__Engine__PendingActivity
    * why the last one has
    */
   char *return_message;
+  /*
+   * the attempt that was handed out last ends only with a report or with its lease
+   */
+  protobuf_c_boolean waits_on_timeout;
+  /*
+   * `started_index` of the last such attempt that has run beyond its timeout
+   */
+  uint64_t overdue_index;
 };
 #define RAFTORAL__ENGINE__PENDING_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_activity__descriptor) \
-    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
+    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Raftoral__Engine__ActivityPause
@@ -4767,6 +4809,25 @@ Raftoral__Engine__Repair *
                       const uint8_t       *data);
 void   raftoral__engine__repair__free_unpacked
                      (Raftoral__Engine__Repair *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__DismissFailure methods */
+void   raftoral__engine__dismiss_failure__init
+                     (Raftoral__Engine__DismissFailure         *message);
+size_t raftoral__engine__dismiss_failure__get_packed_size
+                     (const Raftoral__Engine__DismissFailure   *message);
+size_t raftoral__engine__dismiss_failure__pack
+                     (const Raftoral__Engine__DismissFailure   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__dismiss_failure__pack_to_buffer
+                     (const Raftoral__Engine__DismissFailure   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__DismissFailure *
+       raftoral__engine__dismiss_failure__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__dismiss_failure__free_unpacked
+                     (Raftoral__Engine__DismissFailure *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Origin methods */
 void   raftoral__engine__origin__init
@@ -6125,6 +6186,9 @@ typedef void (*Raftoral__Engine__ResetExecution_Closure)
 typedef void (*Raftoral__Engine__Repair_Closure)
                  (const Raftoral__Engine__Repair *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__DismissFailure_Closure)
+                 (const Raftoral__Engine__DismissFailure *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__Origin_Closure)
                  (const Raftoral__Engine__Origin *message,
                   void *closure_data);
@@ -6386,6 +6450,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__update_execution__desc
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__last_child_runs_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__dismiss_failure__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__origin__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__late_operation__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__failed_activity__descriptor;

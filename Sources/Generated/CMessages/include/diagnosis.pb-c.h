@@ -31,6 +31,15 @@ typedef struct Raftoral__CheckFilterRequest Raftoral__CheckFilterRequest;
 typedef struct Raftoral__CheckFilterResponse Raftoral__CheckFilterResponse;
 typedef struct Raftoral__PlanRepairRequest Raftoral__PlanRepairRequest;
 typedef struct Raftoral__RepairPlan Raftoral__RepairPlan;
+typedef struct Raftoral__Advice Raftoral__Advice;
+typedef struct Raftoral__PlanCopyRequest Raftoral__PlanCopyRequest;
+typedef struct Raftoral__PlanCopyResponse Raftoral__PlanCopyResponse;
+typedef struct Raftoral__DismissFailureRequest Raftoral__DismissFailureRequest;
+typedef struct Raftoral__DismissFailureResponse Raftoral__DismissFailureResponse;
+typedef struct Raftoral__StartBatchDismissalRequest Raftoral__StartBatchDismissalRequest;
+typedef struct Raftoral__StartBatchDismissalResponse Raftoral__StartBatchDismissalResponse;
+typedef struct Raftoral__StartBatchResetRequest Raftoral__StartBatchResetRequest;
+typedef struct Raftoral__StartBatchResetResponse Raftoral__StartBatchResetResponse;
 typedef struct Raftoral__RepairChange Raftoral__RepairChange;
 typedef struct Raftoral__RepeatedStep Raftoral__RepeatedStep;
 typedef struct Raftoral__RepairRunRequest Raftoral__RepairRunRequest;
@@ -129,6 +138,10 @@ typedef enum _Raftoral__WaitReason {
    * the same for a step with a single attempt, which may have acted
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_STEP_IN_DOUBT = 501,
+  /*
+   * the body of a step with a compensation runs on beyond its timeout
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_STEP_OVERDUE = 502,
   /*
    * Only of problems.
    */
@@ -531,10 +544,14 @@ struct  Raftoral__RunFailure
    * the step could have paused instead
    */
   protobuf_c_boolean has_used_up_attempts;
+  /*
+   * why an operator has dismissed it
+   */
+  char *dismissal;
 };
 #define RAFTORAL__RUN_FAILURE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_failure__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__GetFailuresRequest
@@ -716,10 +733,169 @@ struct  Raftoral__RepairPlan
    */
   size_t n_risks;
   char **risks;
+  /*
+   * to which the risks belong: see `SafetyCondition` in Sources/4-Services/Features/Repairs
+   */
+  size_t n_broken_conditions;
+  char **broken_conditions;
+  /*
+   * something in the family has failed that was not declared final
+   */
+  protobuf_c_boolean is_accidental;
+  /*
+   * of a repair
+   */
+  Raftoral__Advice *advice;
 };
 #define RAFTORAL__REPAIR_PLAN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__repair_plan__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0,NULL, 0, 0,NULL, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0,NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL }
+
+
+/*
+ * What to do about a run that has failed or no longer replays.
+ */
+struct  Raftoral__Advice
+{
+  ProtobufCMessage base;
+  /*
+   * repair, copy or dismiss. The node would accept it now, without consent. Empty: none
+   */
+  char *action;
+  /*
+   * why; it leads up to the command of the action
+   */
+  char *text;
+};
+#define RAFTORAL__ADVICE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__advice__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__PlanCopyRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *workflow_id;
+  /*
+   * as in PlanRepairRequest
+   */
+  char *run;
+  protobuf_c_boolean allows_repeats;
+  /*
+   * empty: the same
+   */
+  char *new_workflow_id;
+};
+#define RAFTORAL__PLAN_COPY_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__plan_copy_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__PlanCopyResponse
+{
+  ProtobufCMessage base;
+  /*
+   * its changes are what the family has done, and what it has undone
+   */
+  Raftoral__RepairPlan *plan;
+  /*
+   * after the start, so that nobody repairs or copies the original, too
+   */
+  protobuf_c_boolean should_dismiss;
+};
+#define RAFTORAL__PLAN_COPY_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__plan_copy_response__descriptor) \
+    , NULL, 0 }
+
+
+struct  Raftoral__DismissFailureRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *workflow_id;
+  /*
+   * empty: the newest run of the workflow
+   */
+  char *run_uuid;
+  char *reason;
+};
+#define RAFTORAL__DISMISS_FAILURE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__dismiss_failure_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__DismissFailureResponse
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__DISMISS_FAILURE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__dismiss_failure_response__descriptor) \
+     }
+
+
+struct  Raftoral__StartBatchDismissalRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *query;
+  char *job_id;
+  char *reason;
+  char *identity;
+  /*
+   * 0: the default of batch jobs
+   */
+  double runs_per_second;
+};
+#define RAFTORAL__START_BATCH_DISMISSAL_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__start_batch_dismissal_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__StartBatchDismissalResponse
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__START_BATCH_DISMISSAL_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__start_batch_dismissal_response__descriptor) \
+     }
+
+
+struct  Raftoral__StartBatchResetRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *query;
+  /*
+   * instead of a filter
+   */
+  size_t n_workflow_ids;
+  char **workflow_ids;
+  /*
+   * first-task or last-task
+   */
+  char *reset_to;
+  protobuf_c_boolean allows_repeats;
+  char *job_id;
+  char *reason;
+  char *identity;
+  /*
+   * 0: the default of batch jobs
+   */
+  double runs_per_second;
+};
+#define RAFTORAL__START_BATCH_RESET_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__start_batch_reset_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__StartBatchResetResponse
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__START_BATCH_RESET_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__start_batch_reset_response__descriptor) \
+     }
 
 
 struct  Raftoral__RepairChange
@@ -830,10 +1006,18 @@ struct  Raftoral__PlanBatchRepairRequest
   protobuf_c_boolean decides_again;
   size_t n_steps;
   char **steps;
+  /*
+   * not empty: describes StartBatchReset instead
+   */
+  char *reset_to;
+  /*
+   * 0: 200
+   */
+  uint32_t plan_count_max;
 };
 #define RAFTORAL__PLAN_BATCH_REPAIR_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__plan_batch_repair_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__PlanBatchRepairResponse
@@ -855,10 +1039,18 @@ struct  Raftoral__PlanBatchRepairResponse
   char **warnings;
   size_t n_changes;
   Raftoral__RepairChange **changes;
+  /*
+   * the cluster has obeyed `reset_to`. Below protocol level 10 it does not
+   */
+  protobuf_c_boolean judges_resets;
+  /*
+   * for the runs together
+   */
+  Raftoral__Advice *advice;
 };
 #define RAFTORAL__PLAN_BATCH_REPAIR_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__plan_batch_repair_response__descriptor) \
-    , 0, 0,NULL, 0, 0,NULL, 0,NULL, 0,NULL }
+    , 0, 0,NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL }
 
 
 struct  Raftoral__StartBatchRepairRequest
@@ -1974,6 +2166,177 @@ Raftoral__RepairPlan *
 void   raftoral__repair_plan__free_unpacked
                      (Raftoral__RepairPlan *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Advice methods */
+void   raftoral__advice__init
+                     (Raftoral__Advice         *message);
+size_t raftoral__advice__get_packed_size
+                     (const Raftoral__Advice   *message);
+size_t raftoral__advice__pack
+                     (const Raftoral__Advice   *message,
+                      uint8_t             *out);
+size_t raftoral__advice__pack_to_buffer
+                     (const Raftoral__Advice   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Advice *
+       raftoral__advice__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__advice__free_unpacked
+                     (Raftoral__Advice *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__PlanCopyRequest methods */
+void   raftoral__plan_copy_request__init
+                     (Raftoral__PlanCopyRequest         *message);
+size_t raftoral__plan_copy_request__get_packed_size
+                     (const Raftoral__PlanCopyRequest   *message);
+size_t raftoral__plan_copy_request__pack
+                     (const Raftoral__PlanCopyRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__plan_copy_request__pack_to_buffer
+                     (const Raftoral__PlanCopyRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__PlanCopyRequest *
+       raftoral__plan_copy_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__plan_copy_request__free_unpacked
+                     (Raftoral__PlanCopyRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__PlanCopyResponse methods */
+void   raftoral__plan_copy_response__init
+                     (Raftoral__PlanCopyResponse         *message);
+size_t raftoral__plan_copy_response__get_packed_size
+                     (const Raftoral__PlanCopyResponse   *message);
+size_t raftoral__plan_copy_response__pack
+                     (const Raftoral__PlanCopyResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__plan_copy_response__pack_to_buffer
+                     (const Raftoral__PlanCopyResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__PlanCopyResponse *
+       raftoral__plan_copy_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__plan_copy_response__free_unpacked
+                     (Raftoral__PlanCopyResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__DismissFailureRequest methods */
+void   raftoral__dismiss_failure_request__init
+                     (Raftoral__DismissFailureRequest         *message);
+size_t raftoral__dismiss_failure_request__get_packed_size
+                     (const Raftoral__DismissFailureRequest   *message);
+size_t raftoral__dismiss_failure_request__pack
+                     (const Raftoral__DismissFailureRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__dismiss_failure_request__pack_to_buffer
+                     (const Raftoral__DismissFailureRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__DismissFailureRequest *
+       raftoral__dismiss_failure_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__dismiss_failure_request__free_unpacked
+                     (Raftoral__DismissFailureRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__DismissFailureResponse methods */
+void   raftoral__dismiss_failure_response__init
+                     (Raftoral__DismissFailureResponse         *message);
+size_t raftoral__dismiss_failure_response__get_packed_size
+                     (const Raftoral__DismissFailureResponse   *message);
+size_t raftoral__dismiss_failure_response__pack
+                     (const Raftoral__DismissFailureResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__dismiss_failure_response__pack_to_buffer
+                     (const Raftoral__DismissFailureResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__DismissFailureResponse *
+       raftoral__dismiss_failure_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__dismiss_failure_response__free_unpacked
+                     (Raftoral__DismissFailureResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__StartBatchDismissalRequest methods */
+void   raftoral__start_batch_dismissal_request__init
+                     (Raftoral__StartBatchDismissalRequest         *message);
+size_t raftoral__start_batch_dismissal_request__get_packed_size
+                     (const Raftoral__StartBatchDismissalRequest   *message);
+size_t raftoral__start_batch_dismissal_request__pack
+                     (const Raftoral__StartBatchDismissalRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__start_batch_dismissal_request__pack_to_buffer
+                     (const Raftoral__StartBatchDismissalRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__StartBatchDismissalRequest *
+       raftoral__start_batch_dismissal_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__start_batch_dismissal_request__free_unpacked
+                     (Raftoral__StartBatchDismissalRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__StartBatchDismissalResponse methods */
+void   raftoral__start_batch_dismissal_response__init
+                     (Raftoral__StartBatchDismissalResponse         *message);
+size_t raftoral__start_batch_dismissal_response__get_packed_size
+                     (const Raftoral__StartBatchDismissalResponse   *message);
+size_t raftoral__start_batch_dismissal_response__pack
+                     (const Raftoral__StartBatchDismissalResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__start_batch_dismissal_response__pack_to_buffer
+                     (const Raftoral__StartBatchDismissalResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__StartBatchDismissalResponse *
+       raftoral__start_batch_dismissal_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__start_batch_dismissal_response__free_unpacked
+                     (Raftoral__StartBatchDismissalResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__StartBatchResetRequest methods */
+void   raftoral__start_batch_reset_request__init
+                     (Raftoral__StartBatchResetRequest         *message);
+size_t raftoral__start_batch_reset_request__get_packed_size
+                     (const Raftoral__StartBatchResetRequest   *message);
+size_t raftoral__start_batch_reset_request__pack
+                     (const Raftoral__StartBatchResetRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__start_batch_reset_request__pack_to_buffer
+                     (const Raftoral__StartBatchResetRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__StartBatchResetRequest *
+       raftoral__start_batch_reset_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__start_batch_reset_request__free_unpacked
+                     (Raftoral__StartBatchResetRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__StartBatchResetResponse methods */
+void   raftoral__start_batch_reset_response__init
+                     (Raftoral__StartBatchResetResponse         *message);
+size_t raftoral__start_batch_reset_response__get_packed_size
+                     (const Raftoral__StartBatchResetResponse   *message);
+size_t raftoral__start_batch_reset_response__pack
+                     (const Raftoral__StartBatchResetResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__start_batch_reset_response__pack_to_buffer
+                     (const Raftoral__StartBatchResetResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__StartBatchResetResponse *
+       raftoral__start_batch_reset_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__start_batch_reset_response__free_unpacked
+                     (Raftoral__StartBatchResetResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__RepairChange methods */
 void   raftoral__repair_change__init
                      (Raftoral__RepairChange         *message);
@@ -2822,6 +3185,33 @@ typedef void (*Raftoral__PlanRepairRequest_Closure)
 typedef void (*Raftoral__RepairPlan_Closure)
                  (const Raftoral__RepairPlan *message,
                   void *closure_data);
+typedef void (*Raftoral__Advice_Closure)
+                 (const Raftoral__Advice *message,
+                  void *closure_data);
+typedef void (*Raftoral__PlanCopyRequest_Closure)
+                 (const Raftoral__PlanCopyRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__PlanCopyResponse_Closure)
+                 (const Raftoral__PlanCopyResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__DismissFailureRequest_Closure)
+                 (const Raftoral__DismissFailureRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__DismissFailureResponse_Closure)
+                 (const Raftoral__DismissFailureResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__StartBatchDismissalRequest_Closure)
+                 (const Raftoral__StartBatchDismissalRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__StartBatchDismissalResponse_Closure)
+                 (const Raftoral__StartBatchDismissalResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__StartBatchResetRequest_Closure)
+                 (const Raftoral__StartBatchResetRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__StartBatchResetResponse_Closure)
+                 (const Raftoral__StartBatchResetResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__RepairChange_Closure)
                  (const Raftoral__RepairChange *message,
                   void *closure_data);
@@ -3091,6 +3481,22 @@ struct Raftoral__RepairService_Service
                              const Raftoral__StartBatchRepairRequest *input,
                              Raftoral__StartBatchRepairResponse_Closure closure,
                              void *closure_data);
+  void (*plan_copy)(Raftoral__RepairService_Service *service,
+                    const Raftoral__PlanCopyRequest *input,
+                    Raftoral__PlanCopyResponse_Closure closure,
+                    void *closure_data);
+  void (*start_batch_reset)(Raftoral__RepairService_Service *service,
+                            const Raftoral__StartBatchResetRequest *input,
+                            Raftoral__StartBatchResetResponse_Closure closure,
+                            void *closure_data);
+  void (*dismiss_failure)(Raftoral__RepairService_Service *service,
+                          const Raftoral__DismissFailureRequest *input,
+                          Raftoral__DismissFailureResponse_Closure closure,
+                          void *closure_data);
+  void (*start_batch_dismissal)(Raftoral__RepairService_Service *service,
+                                const Raftoral__StartBatchDismissalRequest *input,
+                                Raftoral__StartBatchDismissalResponse_Closure closure,
+                                void *closure_data);
   void (*start_batch_pause)(Raftoral__RepairService_Service *service,
                             const Raftoral__StartBatchPauseRequest *input,
                             Raftoral__StartBatchPauseResponse_Closure closure,
@@ -3111,6 +3517,10 @@ void raftoral__repair_service__init (Raftoral__RepairService_Service *service,
       function_prefix__ ## repair_run,\
       function_prefix__ ## plan_batch_repair,\
       function_prefix__ ## start_batch_repair,\
+      function_prefix__ ## plan_copy,\
+      function_prefix__ ## start_batch_reset,\
+      function_prefix__ ## dismiss_failure,\
+      function_prefix__ ## start_batch_dismissal,\
       function_prefix__ ## start_batch_pause,\
       function_prefix__ ## select_batch_runs  }
 void raftoral__repair_service__plan_repair(ProtobufCService *service,
@@ -3129,6 +3539,22 @@ void raftoral__repair_service__start_batch_repair(ProtobufCService *service,
                                                   const Raftoral__StartBatchRepairRequest *input,
                                                   Raftoral__StartBatchRepairResponse_Closure closure,
                                                   void *closure_data);
+void raftoral__repair_service__plan_copy(ProtobufCService *service,
+                                         const Raftoral__PlanCopyRequest *input,
+                                         Raftoral__PlanCopyResponse_Closure closure,
+                                         void *closure_data);
+void raftoral__repair_service__start_batch_reset(ProtobufCService *service,
+                                                 const Raftoral__StartBatchResetRequest *input,
+                                                 Raftoral__StartBatchResetResponse_Closure closure,
+                                                 void *closure_data);
+void raftoral__repair_service__dismiss_failure(ProtobufCService *service,
+                                               const Raftoral__DismissFailureRequest *input,
+                                               Raftoral__DismissFailureResponse_Closure closure,
+                                               void *closure_data);
+void raftoral__repair_service__start_batch_dismissal(ProtobufCService *service,
+                                                     const Raftoral__StartBatchDismissalRequest *input,
+                                                     Raftoral__StartBatchDismissalResponse_Closure closure,
+                                                     void *closure_data);
 void raftoral__repair_service__start_batch_pause(ProtobufCService *service,
                                                  const Raftoral__StartBatchPauseRequest *input,
                                                  Raftoral__StartBatchPauseResponse_Closure closure,
@@ -3160,6 +3586,15 @@ extern const ProtobufCMessageDescriptor raftoral__check_filter_request__descript
 extern const ProtobufCMessageDescriptor raftoral__check_filter_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__plan_repair_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__repair_plan__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__advice__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__plan_copy_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__plan_copy_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__dismiss_failure_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__dismiss_failure_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__start_batch_dismissal_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__start_batch_dismissal_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__start_batch_reset_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__start_batch_reset_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__repair_change__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__repeated_step__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__repair_run_request__descriptor;

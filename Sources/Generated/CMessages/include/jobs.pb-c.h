@@ -95,10 +95,18 @@ struct  Raftoral__ExamineRelativeRequest
   protobuf_c_boolean decides_again;
   size_t n_steps;
   char **steps;
+  /*
+   * the answer has what the newest run of this child has done
+   */
+  protobuf_c_boolean is_for_copy;
+  /*
+   * of that child, if a durable function has started it
+   */
+  char *title;
 };
 #define RAFTORAL__EXAMINE_RELATIVE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__examine_relative_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, {0,NULL}, 0, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, {0,NULL}, 0, 0,NULL, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__ExamineRelativeResponse

@@ -33,6 +33,12 @@ extension PendingActivity {
     /// The attempt as the retry policy counts it.
     var countedAttempt: Int32 { max(1, attempt.saturatingSum(-max(0, formerAttemptCount))) }
 
+    /// The number of the attempt after which it pauses or fails. 0: there is none.
+    package var lastAttempt: Int32 {
+        let count = attributes.retryPolicy?.maximumAttempts ?? 0
+        return count > 0 ? count.saturatingSum(formerAttemptCount) : count
+    }
+
     /// It has used up its attempts, and waits for an answer. `attempt` is then the last one that has run.
     package var isExhausted: Bool { pause?.pauseID ?? 0 != 0 }
     package var isSingleAttempt: Bool { attributes.retryPolicy?.maximumAttempts == 1 }
@@ -58,6 +64,9 @@ extension PendingActivity {
 extension ActivityPart {
     /// Answers that a run remembers, to recognize a repeated call.
     private static let rememberedAnswerCountMax = 32
+
+    /// The owner of a Swift workflow keeps it in memory, whatever it waits for.
+    var areAllExhausted: Bool { !isEmpty && !run.isSwiftWorkflow && open.allSatisfy(\.isExhausted) }
 
     /// Precondition: the last attempt of the activity has failed.
     func pausesWhenExhausted(_ activity: PendingActivity, _ change: borrowing Change) -> Bool {
@@ -145,5 +154,10 @@ extension ExecutionCommand.AnswerStep: EngineCommand {
 
 extension ExecutionState {
     /// For an imported run, as a program of level 9 reads it.
-    mutating func makeOrdinaryPauses() { for index in activities.indices { activities[index].pause?.pauseID = 0 } }
+    mutating func makeOrdinaryPauses() {
+        for index in activities.indices {
+            activities[index].pause?.pauseID = 0
+            activities[index].formerAttemptCount = 0
+        }
+    }
 }

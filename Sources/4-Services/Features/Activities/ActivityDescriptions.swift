@@ -117,7 +117,7 @@ extension PendingActivity {
             lastHeartbeatTime: heartbeatDetails.isEmpty && heartbeatMilliseconds == startedMilliseconds
                 ? nil : .at(heartbeatMilliseconds),
             lastStartedTime: isStarted ? .at(startedMilliseconds) : nil, attempt: attempt,
-            maximumAttempts: attributes.retryPolicy?.maximumAttempts ?? 0,
+            maximumAttempts: lastAttempt,
             scheduledTime: .at(attemptMilliseconds),
             expirationTime: close == 0 ? nil : .at(scheduledMilliseconds + close), lastFailure: lastFailure,
             lastWorkerIdentity: identity,

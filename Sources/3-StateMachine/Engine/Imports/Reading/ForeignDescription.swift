@@ -91,6 +91,10 @@ extension PendingActivity {
         identity = info.lastWorkerIdentity.shortened(to: Validation.nameByteCountMax)
         version = WorkerVersion(info.lastDeploymentVersion).text
         if let options = info.activityOptions { take(options) }
+        // Our description adds the attempts before the last pause to those of the policy.
+        if let count = attributes.retryPolicy?.maximumAttempts, count > 0, info.maximumAttempts > count {
+            formerAttemptCount = min(info.maximumAttempts - count, attempt - 1)
+        }
         if info.paused || info.state == .paused || info.state == .pauseRequested {
             pause = ActivityPause(milliseconds: (info.pauseInfo?.pauseTime).validMilliseconds ?? attemptMilliseconds)
             if case .manual(let manual)? = info.pauseInfo?.pausedBy {

@@ -137,7 +137,7 @@ struct StepResultOptions: ArgumentGroup {
 
     func validate() throws {
         if results.count + (resultFile == nil ? 0 : 1) > 1 { throw UsageError("Give one --result or --result-file.") }
-        if let result { _ = try WorkflowInput.argument(result) }
+        if let result { _ = try WorkflowInput.argument(result, of: "--result") }
     }
 
     func require() throws {

@@ -6,13 +6,13 @@ import RaftoralReactor
 
 /// The input of a workflow, from a flag or a file.
 enum WorkflowInput {
-    static func argument(_ text: String) throws -> JSONText {
+    static func argument(_ text: String, of flag: String = "--input") throws -> JSONText {
         do throws(JSONText.Malformed) {
             return try JSONText(text)
         } catch {
             let shown = text.count > 200 ? text.prefix(200) + "…" : text[...]
-            let hint = text.first?.isLetter == true ? "\n  • A string needs double quotes: --input '\"text\"'" : ""
-            throw UsageError("--input is not JSON: \(String(shown).escapingControls())\n  • \(error)\(hint)")
+            let hint = text.first?.isLetter == true ? "\n  • A string needs double quotes: \(flag) '\"text\"'" : ""
+            throw UsageError("\(flag) is not JSON: \(String(shown).escapingControls())\n  • \(error)\(hint)")
         }
     }
 

@@ -4009,6 +4009,51 @@ void   raftoral__engine__function_state__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__function_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__swift_pause__init
+                     (Raftoral__Engine__SwiftPause         *message)
+{
+  static const Raftoral__Engine__SwiftPause init_value = RAFTORAL__ENGINE__SWIFT_PAUSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__swift_pause__get_packed_size
+                     (const Raftoral__Engine__SwiftPause *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__swift_pause__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__swift_pause__pack
+                     (const Raftoral__Engine__SwiftPause *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__swift_pause__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__swift_pause__pack_to_buffer
+                     (const Raftoral__Engine__SwiftPause *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__swift_pause__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__SwiftPause *
+       raftoral__engine__swift_pause__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__SwiftPause *)
+     protobuf_c_message_unpack (&raftoral__engine__swift_pause__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__swift_pause__free_unpacked
+                     (Raftoral__Engine__SwiftPause *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__swift_pause__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__parent_execution__init
                      (Raftoral__Engine__ParentExecution         *message)
 {
@@ -13663,7 +13708,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[76] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[77] =
 {
   {
     "run_id",
@@ -14577,6 +14622,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "swift_pauses",
+    540,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, n_swift_pauses),
+    offsetof(Raftoral__Engine__ExecutionState, swift_pauses),
+    &raftoral__engine__swift_pause__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -14646,6 +14703,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   3,   /* field[3] = started_milliseconds */
   2,   /* field[2] = status */
   7,   /* field[7] = sticky */
+  76,   /* field[76] = swift_pauses */
   63,   /* field[63] = taken_deliveries */
   11,   /* field[11] = timers */
   61,   /* field[61] = transfer */
@@ -14656,7 +14714,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   51,   /* field[51] = versioning */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[17 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[18 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -14675,7 +14733,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 400, 65 },
   { 500, 73 },
   { 520, 74 },
-  { 0, 76 }
+  { 540, 76 },
+  { 0, 77 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -14685,10 +14744,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  76,
+  77,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  17,  raftoral__engine__execution_state__number_ranges,
+  18,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -14988,7 +15047,7 @@ const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor 
   (ProtobufCMessageInit) raftoral__engine__attached_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[11] =
 {
   {
     "version",
@@ -15110,10 +15169,23 @@ static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "has_used_up_attempts",
+    540,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FunctionState, has_used_up_attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__function_state__field_indices_by_name[] = {
   3,   /* field[3] = epoch */
   8,   /* field[8] = has_unique_keys */
+  10,   /* field[10] = has_used_up_attempts */
   9,   /* field[9] = key_origins */
   1,   /* field[1] = owner */
   2,   /* field[2] = owner_incarnation */
@@ -15123,12 +15195,13 @@ static const unsigned raftoral__engine__function_state__field_indices_by_name[] 
   5,   /* field[5] = trace */
   0,   /* field[0] = version */
 };
-static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 130, 8 },
   { 400, 9 },
-  { 0, 10 }
+  { 540, 10 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
 {
@@ -15138,11 +15211,75 @@ const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
   "Raftoral__Engine__FunctionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__FunctionState),
-  10,
+  11,
   raftoral__engine__function_state__field_descriptors,
   raftoral__engine__function_state__field_indices_by_name,
-  3,  raftoral__engine__function_state__number_ranges,
+  4,  raftoral__engine__function_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__function_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__swift_pause__field_descriptors[3] =
+{
+  {
+    "position",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SwiftPause, position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "begun_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SwiftPause, begun_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "step",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SwiftPause, step),
+    &raftoral__engine__pending_activity__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__swift_pause__field_indices_by_name[] = {
+  1,   /* field[1] = begun_count */
+  0,   /* field[0] = position */
+  2,   /* field[2] = step */
+};
+static const ProtobufCIntRange raftoral__engine__swift_pause__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__swift_pause__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.SwiftPause",
+  "SwiftPause",
+  "Raftoral__Engine__SwiftPause",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__SwiftPause),
+  3,
+  raftoral__engine__swift_pause__field_descriptors,
+  raftoral__engine__swift_pause__field_indices_by_name,
+  1,  raftoral__engine__swift_pause__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__swift_pause__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__parent_execution__field_descriptors[6] =

@@ -2848,6 +2848,51 @@ void   raftoral__workflow_checkpoint__free_unpacked
   assert(message->base.descriptor == &raftoral__workflow_checkpoint__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__step_exhaustion__init
+                     (Raftoral__StepExhaustion         *message)
+{
+  static const Raftoral__StepExhaustion init_value = RAFTORAL__STEP_EXHAUSTION__INIT;
+  *message = init_value;
+}
+size_t raftoral__step_exhaustion__get_packed_size
+                     (const Raftoral__StepExhaustion *message)
+{
+  assert(message->base.descriptor == &raftoral__step_exhaustion__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__step_exhaustion__pack
+                     (const Raftoral__StepExhaustion *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__step_exhaustion__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__step_exhaustion__pack_to_buffer
+                     (const Raftoral__StepExhaustion *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__step_exhaustion__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__StepExhaustion *
+       raftoral__step_exhaustion__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__StepExhaustion *)
+     protobuf_c_message_unpack (&raftoral__step_exhaustion__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__step_exhaustion__free_unpacked
+                     (Raftoral__StepExhaustion *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__step_exhaustion__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__owner_change__init
                      (Raftoral__OwnerChange         *message)
 {
@@ -12053,7 +12098,7 @@ const ProtobufCMessageDescriptor raftoral__next_run__descriptor =
   (ProtobufCMessageInit) raftoral__next_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[11] =
 {
   {
     "workflow_id",
@@ -12175,11 +12220,24 @@ static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "exhaustion",
+    540,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowCheckpoint, exhaustion),
+    &raftoral__step_exhaustion__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_checkpoint__field_indices_by_name[] = {
   7,   /* field[7] = attempt */
   9,   /* field[9] = begun_count */
   4,   /* field[4] = epoch */
+  10,   /* field[10] = exhaustion */
   8,   /* field[8] = failure */
   1,   /* field[1] = key */
   6,   /* field[6] = kind */
@@ -12188,10 +12246,11 @@ static const unsigned raftoral__workflow_checkpoint__field_indices_by_name[] = {
   2,   /* field[2] = value */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__workflow_checkpoint__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__workflow_checkpoint__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 540, 10 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
 {
@@ -12201,11 +12260,114 @@ const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
   "Raftoral__WorkflowCheckpoint",
   "raftoral",
   sizeof(Raftoral__WorkflowCheckpoint),
-  10,
+  11,
   raftoral__workflow_checkpoint__field_descriptors,
   raftoral__workflow_checkpoint__field_indices_by_name,
-  1,  raftoral__workflow_checkpoint__number_ranges,
+  2,  raftoral__workflow_checkpoint__number_ranges,
   (ProtobufCMessageInit) raftoral__workflow_checkpoint__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__step_exhaustion__field_descriptors[6] =
+{
+  {
+    "on_max_attempts",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StepExhaustion, on_max_attempts),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "former_attempt_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StepExhaustion, former_attempt_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "error_type",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StepExhaustion, error_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_timeout",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StepExhaustion, is_timeout),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_single_attempt",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StepExhaustion, is_single_attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "remaining_milliseconds",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StepExhaustion, remaining_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__step_exhaustion__field_indices_by_name[] = {
+  2,   /* field[2] = error_type */
+  1,   /* field[1] = former_attempt_count */
+  4,   /* field[4] = is_single_attempt */
+  3,   /* field[3] = is_timeout */
+  0,   /* field[0] = on_max_attempts */
+  5,   /* field[5] = remaining_milliseconds */
+};
+static const ProtobufCIntRange raftoral__step_exhaustion__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__step_exhaustion__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.StepExhaustion",
+  "StepExhaustion",
+  "Raftoral__StepExhaustion",
+  "raftoral",
+  sizeof(Raftoral__StepExhaustion),
+  6,
+  raftoral__step_exhaustion__field_descriptors,
+  raftoral__step_exhaustion__field_indices_by_name,
+  1,  raftoral__step_exhaustion__number_ranges,
+  (ProtobufCMessageInit) raftoral__step_exhaustion__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__owner_change__field_descriptors[7] =
@@ -12581,7 +12743,7 @@ const ProtobufCMessageDescriptor raftoral__signal_wait__descriptor =
   (ProtobufCMessageInit) raftoral__signal_wait__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[19] =
+static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[20] =
 {
   {
     "run_id",
@@ -12811,6 +12973,18 @@ static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[19
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "on_max_attempts",
+    540,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Delegation, on_max_attempts),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__delegation__field_indices_by_name[] = {
   10,   /* field[10] = attempt_count_max */
@@ -12823,6 +12997,7 @@ static const unsigned raftoral__delegation__field_indices_by_name[] = {
   8,   /* field[8] = input */
   17,   /* field[17] = is_signal */
   3,   /* field[3] = key */
+  19,   /* field[19] = on_max_attempts */
   16,   /* field[16] = parent_end */
   2,   /* field[2] = position */
   0,   /* field[0] = run_id */
@@ -12833,11 +13008,12 @@ static const unsigned raftoral__delegation__field_indices_by_name[] = {
   18,   /* field[18] = withdraws */
   4,   /* field[4] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__delegation__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__delegation__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 420, 18 },
-  { 0, 19 }
+  { 540, 19 },
+  { 0, 20 }
 };
 const ProtobufCMessageDescriptor raftoral__delegation__descriptor =
 {
@@ -12847,10 +13023,10 @@ const ProtobufCMessageDescriptor raftoral__delegation__descriptor =
   "Raftoral__Delegation",
   "raftoral",
   sizeof(Raftoral__Delegation),
-  19,
+  20,
   raftoral__delegation__field_descriptors,
   raftoral__delegation__field_indices_by_name,
-  2,  raftoral__delegation__number_ranges,
+  3,  raftoral__delegation__number_ranges,
   (ProtobufCMessageInit) raftoral__delegation__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -89,6 +89,7 @@ package enum AllEngineMessages {
         WorkflowPause.self,
         AttachedRequest.self,
         FunctionState.self,
+        SwiftPause.self,
         ParentExecution.self,
         PendingChild.self,
         OutgoingMessage.self,

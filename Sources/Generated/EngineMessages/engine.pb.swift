@@ -4543,6 +4543,8 @@ public struct ExecutionState: ComparedByEncoding {
     /// From protocol level 10 on, as is the next field: why an operator has dismissed it.
     public var dismissal: String
     public var isCancelledAfterEnd: Bool
+    /// From protocol level 10 on.
+    public var swiftPauses: [SwiftPause]
     /// The last completions from other groups that its chain has taken.
     public var takenDeliveries: [Int64]
     public var standalone: Optional<Standalone>
@@ -4568,7 +4570,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, swiftPauses: [SwiftPause] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -4632,6 +4634,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.answerFingerprints = answerFingerprints
         self.dismissal = dismissal
         self.isCancelledAfterEnd = isCancelledAfterEnd
+        self.swiftPauses = swiftPauses
         self.takenDeliveries = takenDeliveries
         self.standalone = standalone
         self.failedActivities = failedActivities
@@ -4744,6 +4747,7 @@ extension ExecutionState: ProtobufMessage {
             answerFingerprints: FieldReader.numbers(raw.pointee.n_answer_fingerprints, raw.pointee.answer_fingerprints),
             dismissal: try FieldReader.text(raw.pointee.dismissal, "raftoral.engine.ExecutionState.dismissal"),
             isCancelledAfterEnd: raw.pointee.is_cancelled_after_end != 0,
+            swiftPauses: try FieldReader.list(raw.pointee.n_swift_pauses, raw.pointee.swift_pauses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.swift_pauses") },
             takenDeliveries: FieldReader.numbers(raw.pointee.n_taken_deliveries, raw.pointee.taken_deliveries),
             standalone: try Standalone.load(raw),
             failedActivities: try FieldReader.list(raw.pointee.n_failed_activities, raw.pointee.failed_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.failed_activities") },
@@ -4760,6 +4764,7 @@ extension ExecutionState: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.swiftPauses.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(540, since: mark) } }
         if self.isCancelledAfterEnd { writer.varint(521, self.isCancelledAfterEnd ? 1 : 0) }
         if !self.dismissal.isEmpty { writer.text(520, self.dismissal) }
         if !self.answerFingerprints.isEmpty { let mark = writer.count; for element in self.answerFingerprints.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(500, since: mark) }
@@ -5102,8 +5107,10 @@ public struct FunctionState: ComparedByEncoding {
     public var hasUniqueKeys: Bool
     /// By positions. From protocol level 9 on.
     public var keyOrigins: [Origin]
+    /// It has failed with the error of a step that had no attempt left. From protocol level 10 on.
+    public var hasUsedUpAttempts: Bool
 
-    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0, hasUniqueKeys: Bool = false, keyOrigins: [Origin] = []) {
+    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0, hasUniqueKeys: Bool = false, keyOrigins: [Origin] = [], hasUsedUpAttempts: Bool = false) {
         self.version = version
         self.owner = owner
         self.ownerIncarnation = ownerIncarnation
@@ -5114,6 +5121,7 @@ public struct FunctionState: ComparedByEncoding {
         self.parkedEventCount = parkedEventCount
         self.hasUniqueKeys = hasUniqueKeys
         self.keyOrigins = keyOrigins
+        self.hasUsedUpAttempts = hasUsedUpAttempts
     }
 }
 
@@ -5141,11 +5149,13 @@ extension FunctionState: ProtobufMessage {
             timeoutReason: try FieldReader.text(raw.pointee.timeout_reason, "raftoral.engine.FunctionState.timeout_reason"),
             parkedEventCount: raw.pointee.parked_event_count,
             hasUniqueKeys: raw.pointee.has_unique_keys != 0,
-            keyOrigins: try FieldReader.list(raw.pointee.n_key_origins, raw.pointee.key_origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.FunctionState.key_origins") })
+            keyOrigins: try FieldReader.list(raw.pointee.n_key_origins, raw.pointee.key_origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.FunctionState.key_origins") },
+            hasUsedUpAttempts: raw.pointee.has_used_up_attempts != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.hasUsedUpAttempts { writer.varint(540, self.hasUsedUpAttempts ? 1 : 0) }
         for element in self.keyOrigins.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(400, since: mark) } }
         if self.hasUniqueKeys { writer.varint(130, self.hasUniqueKeys ? 1 : 0) }
         if self.parkedEventCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.parkedEventCount)) }
@@ -5156,6 +5166,49 @@ extension FunctionState: ProtobufMessage {
         if self.ownerIncarnation.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.ownerIncarnation.rawValue)) }
         if self.owner.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.owner.rawValue)) }
         if self.version != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.version)) }
+    }
+}
+
+/// A Swift step that is paused or is being retried after a pause. It stays until its position has a record.
+public struct SwiftPause: ComparedByEncoding {
+    public var position: UInt32
+    /// For the record of its failure.
+    public var begunCount: UInt32
+    /// No event has scheduled it, and no queue has it.
+    public var step: Optional<PendingActivity>
+
+    public init(position: UInt32 = 0, begunCount: UInt32 = 0, step: PendingActivity? = nil) {
+        self.position = position
+        self.begunCount = begunCount
+        self.step = step
+    }
+}
+
+extension SwiftPause: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__SwiftPause
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__swift_pause__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.SwiftPause" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__swift_pause__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            position: raw.pointee.position,
+            begunCount: raw.pointee.begun_count,
+            step: try FieldReader.message(raw.pointee.step))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.step { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.begunCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.begunCount)) }
+        if self.position != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.position)) }
     }
 }
 

@@ -3015,8 +3015,10 @@ extension Command {
         public var attempt: UInt32
         /// Only with a failure: the positions that the code had reached by then. From protocol level 9 on.
         public var begunCount: UInt32
+        /// The failure is that of a step's last attempt, so it may pause. From protocol level 10 on.
+        public var exhaustion: Optional<StepExhaustion>
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0, exhaustion: StepExhaustion? = nil) {
             self.run = run
             self.epoch = epoch
             self.position = position
@@ -3026,6 +3028,7 @@ extension Command {
             self.failure = failure
             self.attempt = attempt
             self.begunCount = begunCount
+            self.exhaustion = exhaustion
         }
     }
 }
@@ -3044,11 +3047,13 @@ extension Command.Checkpoint: ProtobufMapped {
             value: try FieldReader.message(raw.pointee.value),
             failure: try FieldReader.text(raw.pointee.failure, "raftoral.WorkflowCheckpoint.failure"),
             attempt: raw.pointee.attempt,
-            begunCount: raw.pointee.begun_count)
+            begunCount: raw.pointee.begun_count,
+            exhaustion: try FieldReader.message(raw.pointee.exhaustion))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.exhaustion { do { let mark = writer.count; value.write(to: &writer); writer.header(540, since: mark) } }
         if self.begunCount != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.begunCount)) }
         if !self.failure.isEmpty { writer.text(9, self.failure) }
         if self.attempt != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.attempt)) }
@@ -3058,6 +3063,62 @@ extension Command.Checkpoint: ProtobufMapped {
         writer.run(4, self.run)
         if let value = self.value { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if !self.key.isEmpty { writer.text(2, self.key) }
+    }
+}
+
+/// A Swift step has used up its attempts.
+public struct StepExhaustion: WireMessage {
+    /// Pause or fail; empty: the namespace chooses.
+    public var onMaxAttempts: String
+    /// Before its last pause. A command that has another number is late.
+    public var formerAttemptCount: UInt32
+    public var errorType: String
+    public var isTimeout: Bool
+    public var isSingleAttempt: Bool
+    /// Until its overall deadline; 0: it has none.
+    public var remainingMilliseconds: UInt64
+
+    public init(onMaxAttempts: String = "", formerAttemptCount: UInt32 = 0, errorType: String = "", isTimeout: Bool = false, isSingleAttempt: Bool = false, remainingMilliseconds: UInt64 = 0) {
+        self.onMaxAttempts = onMaxAttempts
+        self.formerAttemptCount = formerAttemptCount
+        self.errorType = errorType
+        self.isTimeout = isTimeout
+        self.isSingleAttempt = isSingleAttempt
+        self.remainingMilliseconds = remainingMilliseconds
+    }
+}
+
+extension StepExhaustion: ProtobufMessage {
+    public typealias Raw = Raftoral__StepExhaustion
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__step_exhaustion__init(raw) }
+    public static var protobufName: StaticString { "raftoral.StepExhaustion" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__step_exhaustion__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            onMaxAttempts: try FieldReader.text(raw.pointee.on_max_attempts, "raftoral.StepExhaustion.on_max_attempts"),
+            formerAttemptCount: raw.pointee.former_attempt_count,
+            errorType: try FieldReader.text(raw.pointee.error_type, "raftoral.StepExhaustion.error_type"),
+            isTimeout: raw.pointee.is_timeout != 0,
+            isSingleAttempt: raw.pointee.is_single_attempt != 0,
+            remainingMilliseconds: raw.pointee.remaining_milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.remainingMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.remainingMilliseconds)) }
+        if self.isSingleAttempt { writer.varint(5, self.isSingleAttempt ? 1 : 0) }
+        if self.isTimeout { writer.varint(4, self.isTimeout ? 1 : 0) }
+        if !self.errorType.isEmpty { writer.text(3, self.errorType) }
+        if self.formerAttemptCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.formerAttemptCount)) }
+        if !self.onMaxAttempts.isEmpty { writer.text(1, self.onMaxAttempts) }
     }
 }
 
@@ -3261,8 +3322,10 @@ extension Command {
         public var isSignal: Bool
         /// From protocol level 9 on: cancels the activity or the child that is recorded at `position`, and begins nothing.
         public var withdraws: Bool
+        /// Of an activity, as in StepExhaustion. From protocol level 10 on.
+        public var onMaxAttempts: String
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", workflowID: String = "", type: String = "", version: UInt32 = 0, taskQueue: String = "", input: Payload? = nil, attemptMilliseconds: UInt64 = 0, attemptCountMax: UInt32 = 0, initialBackoffMilliseconds: UInt64 = 0, backoffFactor: Double = 0, backoffMillisecondsMax: UInt64 = 0, totalMilliseconds: UInt64 = 0, heartbeatMilliseconds: UInt64 = 0, parentEnd: ParentEnd = .unspecified, isSignal: Bool = false, withdraws: Bool = false) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", workflowID: String = "", type: String = "", version: UInt32 = 0, taskQueue: String = "", input: Payload? = nil, attemptMilliseconds: UInt64 = 0, attemptCountMax: UInt32 = 0, initialBackoffMilliseconds: UInt64 = 0, backoffFactor: Double = 0, backoffMillisecondsMax: UInt64 = 0, totalMilliseconds: UInt64 = 0, heartbeatMilliseconds: UInt64 = 0, parentEnd: ParentEnd = .unspecified, isSignal: Bool = false, withdraws: Bool = false, onMaxAttempts: String = "") {
             self.run = run
             self.epoch = epoch
             self.position = position
@@ -3282,6 +3345,7 @@ extension Command {
             self.parentEnd = parentEnd
             self.isSignal = isSignal
             self.withdraws = withdraws
+            self.onMaxAttempts = onMaxAttempts
         }
     }
 }
@@ -3310,11 +3374,13 @@ extension Command.Delegation: ProtobufMapped {
             heartbeatMilliseconds: raw.pointee.heartbeat_milliseconds,
             parentEnd: ParentEnd(rawValue: Int32(truncatingIfNeeded: raw.pointee.parent_end.rawValue)),
             isSignal: raw.pointee.is_signal != 0,
-            withdraws: raw.pointee.withdraws != 0)
+            withdraws: raw.pointee.withdraws != 0,
+            onMaxAttempts: try FieldReader.text(raw.pointee.on_max_attempts, "raftoral.Delegation.on_max_attempts"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.onMaxAttempts.isEmpty { writer.text(540, self.onMaxAttempts) }
         if self.withdraws { writer.varint(420, self.withdraws ? 1 : 0) }
         if self.isSignal { writer.varint(18, self.isSignal ? 1 : 0) }
         if self.parentEnd.rawValue != 0 { writer.varint(17, UInt64(truncatingIfNeeded: self.parentEnd.rawValue)) }

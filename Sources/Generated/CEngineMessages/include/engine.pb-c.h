@@ -125,6 +125,7 @@ typedef struct Raftoral__Engine__Trouble Raftoral__Engine__Trouble;
 typedef struct Raftoral__Engine__WorkflowPause Raftoral__Engine__WorkflowPause;
 typedef struct Raftoral__Engine__AttachedRequest Raftoral__Engine__AttachedRequest;
 typedef struct Raftoral__Engine__FunctionState Raftoral__Engine__FunctionState;
+typedef struct Raftoral__Engine__SwiftPause Raftoral__Engine__SwiftPause;
 typedef struct Raftoral__Engine__ParentExecution Raftoral__Engine__ParentExecution;
 typedef struct Raftoral__Engine__PendingChild Raftoral__Engine__PendingChild;
 typedef struct Raftoral__Engine__OutgoingMessage Raftoral__Engine__OutgoingMessage;
@@ -2872,6 +2873,11 @@ struct  Raftoral__Engine__ExecutionState
   char *dismissal;
   protobuf_c_boolean is_cancelled_after_end;
   /*
+   * from protocol level 10 on
+   */
+  size_t n_swift_pauses;
+  Raftoral__Engine__SwiftPause **swift_pauses;
+  /*
    * the last completions from other groups that its chain has taken
    */
   size_t n_taken_deliveries;
@@ -2939,7 +2945,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -3042,10 +3048,35 @@ struct  Raftoral__Engine__FunctionState
    */
   size_t n_key_origins;
   Raftoral__Engine__Origin **key_origins;
+  /*
+   * it has failed with the error of a step that had no attempt left. From protocol level 10 on
+   */
+  protobuf_c_boolean has_used_up_attempts;
 };
 #define RAFTORAL__ENGINE__FUNCTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__function_state__descriptor) \
-    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL }
+    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0 }
+
+
+/*
+ * A Swift step that is paused or is being retried after a pause. It stays until its position has a record.
+ */
+struct  Raftoral__Engine__SwiftPause
+{
+  ProtobufCMessage base;
+  uint32_t position;
+  /*
+   * for the record of its failure
+   */
+  uint32_t begun_count;
+  /*
+   * no event has scheduled it, and no queue has it
+   */
+  Raftoral__Engine__PendingActivity *step;
+};
+#define RAFTORAL__ENGINE__SWIFT_PAUSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__swift_pause__descriptor) \
+    , 0, 0, NULL }
 
 
 /*
@@ -5497,6 +5528,25 @@ Raftoral__Engine__FunctionState *
 void   raftoral__engine__function_state__free_unpacked
                      (Raftoral__Engine__FunctionState *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__SwiftPause methods */
+void   raftoral__engine__swift_pause__init
+                     (Raftoral__Engine__SwiftPause         *message);
+size_t raftoral__engine__swift_pause__get_packed_size
+                     (const Raftoral__Engine__SwiftPause   *message);
+size_t raftoral__engine__swift_pause__pack
+                     (const Raftoral__Engine__SwiftPause   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__swift_pause__pack_to_buffer
+                     (const Raftoral__Engine__SwiftPause   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__SwiftPause *
+       raftoral__engine__swift_pause__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__swift_pause__free_unpacked
+                     (Raftoral__Engine__SwiftPause *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ParentExecution methods */
 void   raftoral__engine__parent_execution__init
                      (Raftoral__Engine__ParentExecution         *message);
@@ -6297,6 +6347,9 @@ typedef void (*Raftoral__Engine__AttachedRequest_Closure)
 typedef void (*Raftoral__Engine__FunctionState_Closure)
                  (const Raftoral__Engine__FunctionState *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__SwiftPause_Closure)
+                 (const Raftoral__Engine__SwiftPause *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__ParentExecution_Closure)
                  (const Raftoral__Engine__ParentExecution *message,
                   void *closure_data);
@@ -6487,6 +6540,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__trouble__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__workflow_pause__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__swift_pause__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor;

@@ -79,6 +79,7 @@ typedef struct Raftoral__WorkflowStart Raftoral__WorkflowStart;
 typedef struct Raftoral__WorkflowEnd Raftoral__WorkflowEnd;
 typedef struct Raftoral__NextRun Raftoral__NextRun;
 typedef struct Raftoral__WorkflowCheckpoint Raftoral__WorkflowCheckpoint;
+typedef struct Raftoral__StepExhaustion Raftoral__StepExhaustion;
 typedef struct Raftoral__OwnerChange Raftoral__OwnerChange;
 typedef struct Raftoral__TimerStart Raftoral__TimerStart;
 typedef struct Raftoral__TimerFire Raftoral__TimerFire;
@@ -1712,10 +1713,41 @@ struct  Raftoral__WorkflowCheckpoint
    * only with a failure: the positions that the code had reached by then. From protocol level 9 on
    */
   uint32_t begun_count;
+  /*
+   * the failure is that of a step's last attempt, so it may pause. From protocol level 10 on
+   */
+  Raftoral__StepExhaustion *exhaustion;
 };
 #define RAFTORAL__WORKFLOW_CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_checkpoint__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL }
+
+
+/*
+ * A Swift step has used up its attempts.
+ */
+struct  Raftoral__StepExhaustion
+{
+  ProtobufCMessage base;
+  /*
+   * pause or fail; empty: the namespace chooses
+   */
+  char *on_max_attempts;
+  /*
+   * before its last pause. A command that has another number is late
+   */
+  uint32_t former_attempt_count;
+  char *error_type;
+  protobuf_c_boolean is_timeout;
+  protobuf_c_boolean is_single_attempt;
+  /*
+   * until its overall deadline; 0: it has none
+   */
+  uint64_t remaining_milliseconds;
+};
+#define RAFTORAL__STEP_EXHAUSTION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__step_exhaustion__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Raftoral__OwnerChange
@@ -1852,10 +1884,14 @@ struct  Raftoral__Delegation
    * From protocol level 9 on: cancels the activity or the child that is recorded at `position`, and begins nothing.
    */
   protobuf_c_boolean withdraws;
+  /*
+   * of an activity, as in StepExhaustion. From protocol level 10 on
+   */
+  char *on_max_attempts;
 };
 #define RAFTORAL__DELEGATION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__delegation__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, RAFTORAL__PARENT_END__PARENT_END_UNSPECIFIED, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, RAFTORAL__PARENT_END__PARENT_END_UNSPECIFIED, 0, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -5001,6 +5037,25 @@ Raftoral__WorkflowCheckpoint *
 void   raftoral__workflow_checkpoint__free_unpacked
                      (Raftoral__WorkflowCheckpoint *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__StepExhaustion methods */
+void   raftoral__step_exhaustion__init
+                     (Raftoral__StepExhaustion         *message);
+size_t raftoral__step_exhaustion__get_packed_size
+                     (const Raftoral__StepExhaustion   *message);
+size_t raftoral__step_exhaustion__pack
+                     (const Raftoral__StepExhaustion   *message,
+                      uint8_t             *out);
+size_t raftoral__step_exhaustion__pack_to_buffer
+                     (const Raftoral__StepExhaustion   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__StepExhaustion *
+       raftoral__step_exhaustion__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__step_exhaustion__free_unpacked
+                     (Raftoral__StepExhaustion *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__OwnerChange methods */
 void   raftoral__owner_change__init
                      (Raftoral__OwnerChange         *message);
@@ -7037,6 +7092,9 @@ typedef void (*Raftoral__NextRun_Closure)
 typedef void (*Raftoral__WorkflowCheckpoint_Closure)
                  (const Raftoral__WorkflowCheckpoint *message,
                   void *closure_data);
+typedef void (*Raftoral__StepExhaustion_Closure)
+                 (const Raftoral__StepExhaustion *message,
+                  void *closure_data);
 typedef void (*Raftoral__OwnerChange_Closure)
                  (const Raftoral__OwnerChange *message,
                   void *closure_data);
@@ -8020,6 +8078,7 @@ extern const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_end__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__next_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__step_exhaustion__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__owner_change__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__timer_start__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__timer_fire__descriptor;

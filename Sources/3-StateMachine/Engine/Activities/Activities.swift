@@ -319,7 +319,7 @@ package struct ActivityPart: RunPart {
             return true
         }
         if timeout == .startToClose, activity.outlastsTimeout {
-            modify(index) { $0.overdueIndex = $0.startedIndex }
+            modify(index) { $0.overdueIndex = $0.startedIndex.rawValue }
             return true
         }
         let isExact = change.rules.reportsTimeoutsExactly

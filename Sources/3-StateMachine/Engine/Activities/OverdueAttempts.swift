@@ -19,7 +19,7 @@ extension PendingActivity {
 
     /// Without a lease, only the timeout can end the attempt of a lost worker.
     var outlastsTimeout: Bool { waitsOnTimeout && attributes.heartbeatTimeout.milliseconds > 0 }
-    var isOverdue: Bool { isStarted && overdueIndex == startedIndex }
+    var isOverdue: Bool { isStarted && overdueIndex == startedIndex.rawValue }
 
     /// From its start until the attempt times out or becomes overdue. 0: never.
     var attemptMillisecondsMax: Int64 {

@@ -9,6 +9,7 @@
 // Exit code: 0 all N were done and right; 1 the server refused, lost or miscounted something; 2 wrong use.
 //
 //   waiting N    starts N runs; each does -a activities, then waits for a signal, with a timer of 30 days
+//   paused N     starts N runs; the single attempt of their activity fails, and it pauses
 //   wake N       signals N waiting runs; by -s, they end (end), end after a child (child), or keep waiting (note)
 //   terminate N  terminates N runs
 //   entities N   starts N runs, and sends each -e signals, one after the other
@@ -183,10 +184,10 @@ static void report(Usage before, long count) {
 // ---- Progress of the runs
 
 static enum { WAITING, WAKE, TERMINATE, ENTITIES, ENDED, TIMERS, BACKLOG, DRAIN, FANOUT, ALARMS, LISTS, COUNT, READ, IDLE, PAGES,
-              JOBS, QUEUE_JOBS, WORK, STEPS, MODE_COUNT } mode;
+              JOBS, QUEUE_JOBS, WORK, STEPS, PAUSED, MODE_COUNT } mode;
 static const char *modeNames[] = {
   "waiting", "wake", "terminate", "entities", "ended", "timers", "backlog", "drain", "fanout", "alarms", "lists", "count", "read", "idle",
-  "pages", "jobs", "queue", "work", "steps"};
+  "pages", "jobs", "queue", "work", "steps", "paused"};
 
 typedef struct { int stepCount; bool isSettled; } Run;
 static Run *runs;
@@ -394,6 +395,12 @@ static void putActivity(Buffer *request, long run, long step) {
   putNamed(&activity, 4, QUEUE, prefix, run % queueCount);
   putPayloads(&activity, 6, run, step);
   putDuration(&activity, 9, 600000);
+  if (mode == PAUSED) {
+    Buffer policy = {0};
+    putNumber(&policy, 4, 1);
+    putText(&policy, 5, "RaftoralOnMaxAttempts:pause");
+    putMessage(&activity, 11, &policy);
+  }
   putCommand(request, 1, 2, &activity);
 }
 
@@ -423,6 +430,8 @@ static void decide(Task *task, Buffer *request) {
     if (task->lastStep < activityCount) putActivity(request, run, task->lastStep + 1);
     else if (mode == ENDED) task->isEnd = true;
     else { putTimer(request, 1, 30 * 86400000L); task->isAtRest = true; }
+  } else if (mode == PAUSED) {
+    if (task->isStart) putActivity(request, run, 1);
   } else if (mode == TIMERS) {
     if (task->isStart) putTimer(request, 1, (dueTime - now()) * 1000 + run % 1000);
     task->isEnd = task->timerCount;
@@ -508,7 +517,7 @@ static void didPollWorkflowTask(Call *call, Field answer) {
 static void didAnswerActivity(Call *call, Field answer) {
   if (isRefused(call)) return;
   lastProgress = now();
-  if (mode == JOBS || mode == WORK) { settle(call->run, &doneCount); countStep(total); }
+  if (mode == JOBS || mode == WORK || mode == PAUSED) { settle(call->run, &doneCount); countStep(total); }
 }
 
 static void didPollActivity(Call *call, Field answer) {
@@ -518,7 +527,12 @@ static void didPollActivity(Call *call, Field answer) {
   if (call->status != OK || !token.count) return;
   putBytes(&request, 1, token.bytes, token.count);
   long owner, step;
-  if (hasDistinctResults && sscanf(text(get(get(input, 1), 2)), "\"%ld %ld", &owner, &step) == 2) putPayloads(&request, 2, owner, step);
+  if (mode == PAUSED) {
+    Buffer failure = {0};
+    putText(&failure, 1, "the bank answers 503");
+    putNamed(&failure, 5, "BankDown");
+    putMessage(&request, 2, &failure);
+  } else if (hasDistinctResults && sscanf(text(get(get(input, 1), 2)), "\"%ld %ld", &owner, &step) == 2) putPayloads(&request, 2, owner, step);
   else putBytes(&request, 2, input.bytes, input.count);
   putText(&request, 3, "%s", identity);
   putText(&request, 4, "%s", namespace);
@@ -526,7 +540,7 @@ static void didPollActivity(Call *call, Field answer) {
   bool isJob = get(answer, 20).count;
   long run = isJob ? idNumber(get(answer, 6)) : runNumber(get(answer, 4));
   if (isJob && (!runAt(run) || runAt(run)->stepCount++ || atol(text(get(get(input, 1), 2)) + 1) != run)) wrongCount++;
-  begin("RespondActivityTaskCompleted", &request, didAnswerActivity, run, NULL);
+  begin(mode == PAUSED ? "RespondActivityTaskFailed" : "RespondActivityTaskCompleted", &request, didAnswerActivity, run, NULL);
 }
 
 static void pollTasks(long worker, long queue, bool isForActivities) {
@@ -552,7 +566,7 @@ static void startWorker(long worker) {
     for (long i = 0; isSticky && i < pollerCount; i++) pollTasks(worker, STICKY_QUEUE, false);
     for (long i = 0; i < pollerCount || i < queueCount; i++) {
       pollTasks(worker, i % queueCount, false);
-      if (mode == FANOUT || (activityCount && (mode == WAITING || mode == ENDED))) pollTasks(worker, i % queueCount, true);
+      if (mode == FANOUT || mode == PAUSED || (activityCount && (mode == WAITING || mode == ENDED))) pollTasks(worker, i % queueCount, true);
     }
   }
 }

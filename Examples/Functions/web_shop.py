@@ -31,16 +31,15 @@ def charge(order: Order) -> str:
     return key
 
 
-def refund() -> None:
-    # This also stops an attempt of the charge that arrives late.
+def refund(receipt: str | None) -> None:
+    # A charge without a receipt may have acted, so this goes by its key. That also stops an attempt that arrives late.
     book("INSERT OR REPLACE INTO charges VALUES (?, 0)", raftoral.attempt().undone_key)
 
 
 @app.function
 async def buy(ctx: raftoral.Context, order: Order) -> str:
-    async with ctx.saga() as undo:
-        undo(refund)  # first, because a step that fails may have acted
-        receipt = await ctx.options(attempts=5).step(charge, order)
+    async with ctx.saga():
+        receipt = await ctx.options(attempts=5, undo=refund).step(charge, order)
         if not await ctx.receive("approval", bool, timeout=timedelta(days=3), default=False):
             raise raftoral.Failed("not approved")
     return receipt

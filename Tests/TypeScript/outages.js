@@ -8,7 +8,9 @@ const { replay } = require("raftoral/testing");
 const OPTIONS = JSON.parse(process.argv[2]);
 const QUICK = { attempts: 2, backoff: 10 };
 const app = new App(OPTIONS.queue, { lease: 1000 * OPTIONS.lease, onMaxAttempts: OPTIONS.choice ?? undefined });
-const day = { "~standard": { validate: (value) => ({ value: new Date(value) }) } };
+const day = {
+  "~standard": { validate: (value) => (value.length ? { value: new Date(value) } : { issues: [{ message: "no date" }] }) },
+};
 
 function write({ workflowId: id, number: attempt, key }, what) {
   appendFileSync("ledger", `${JSON.stringify({ id, what, attempt, key })}\n`);

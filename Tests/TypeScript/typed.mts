@@ -13,6 +13,9 @@ const buy = app.function("buy", async (ctx, order: { cents: number }) => {
   // @ts-expect-error: a stored date is a string
   receipt.at.getTime();
   (await ctx.step("day", () => new Date(), { schema: day })).getTime();
+  await ctx.step("hold", async ({ key }) => ({ key }), { undo: ({ undoneKey }, held) => held?.key.trim() ?? undoneKey });
+  // @ts-expect-error: the step may have no result
+  await ctx.step("hold", () => "receipt", { undo: (_, held) => held.trim() });
   // @ts-expect-error
   await ctx.sleep("3 days");
   // @ts-expect-error

@@ -29,7 +29,7 @@ export type SignalValue<S> =
 export interface Attempt {
   /** The idempotency key. It is the same for all attempts of the step, also after a repair. */
   readonly key: string;
-  /** In a compensation, the key of the step that directly followed its `undo`. */
+  /** In a compensation, the key of the step that has it as an option, or that directly followed its `undo`. */
   readonly undoneKey: string;
   /** It counts from 1. */
   readonly number: number;
@@ -46,6 +46,12 @@ export type StepBody<T = unknown> = (attempt: Attempt) => T | PromiseLike<T>;
 /** Registers a compensation. Call it before the step, because a failed step may have acted. */
 export type Undo = (name: string, body: StepBody, options?: StepOptions) => void;
 
+/** The option that binds a compensation to its step, within a saga. Both pause, unless they or the app choose otherwise. */
+interface Undoable<T> {
+  /** It runs after the step's last attempt has ended. Without a `result` the step may have acted, too: use `undoneKey`. */
+  undo?: (attempt: Attempt, result: T | undefined) => unknown;
+}
+
 /** A call of the context, or a function that makes several. */
 export type Racer = Promise<unknown> | (() => Promise<unknown>);
 export type Winner<T> = Awaited<T extends () => infer Result ? Result : T>;
@@ -60,8 +66,8 @@ export interface Context {
   readonly shouldContinueAsNew: boolean;
 
   /** Runs `body` until one outcome is recorded, and returns its stored result. Its effects need the `key`. Throws `StepFailed`. */
-  step<T>(name: string, body: StepBody, options: StepOptions & { schema: Schema<T> }): Promise<T>;
-  step<T>(name: string, body: StepBody<T>, options?: StepOptions): Promise<Stored<T>>;
+  step<T>(name: string, body: StepBody, options: StepOptions & Undoable<T> & { schema: Schema<T> }): Promise<T>;
+  step<T>(name: string, body: StepBody<T>, options?: StepOptions & Undoable<Stored<T>>): Promise<Stored<T>>;
   /** Runs an activity of a Temporal worker. */
   activity<T = unknown>(name: string, args: unknown[], options: StepOptions & { queue: string; schema?: Schema<T> }): Promise<T>;
   /** Runs another function with its own history. Throws `RunFailed`. */

@@ -40,7 +40,7 @@ def interpreter(language, packages=None):
 
 
 def command_of(language, name, packages=None):
-    """The program `worker`, `outages` or `probe` of a language."""
+    """The program `worker`, `outages`, `sagas` or `probe` of a language."""
     program = [REPOSITORY / f"Tests/TypeScript/{name}.js"] if language == "typescript" else ["-m", f"functions.python_{name}"]
     return [*interpreter(language, packages), *program]
 

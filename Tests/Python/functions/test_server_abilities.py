@@ -62,6 +62,14 @@ def test_only_a_new_step_that_chooses_to_pause_stalls_its_run(site):
     assert result(new) == "upgraded"
 
 
+def test_a_step_with_a_compensation_does_not_begin_on_such_a_server_even_if_it_chooses_to_fail(site):
+    site.answers["GetWorkerLimits"] = [grpc.StatusCode.UNIMPLEMENTED]
+    site.worker(program="sagas")
+    run = site.start("undoes", "charge")
+    assert "the step charge#1 has the option undo, but this server cannot" in site.stall(run).message
+    assert not site.events(run, "activity_task_scheduled")
+
+
 def test_an_app_that_may_not_declare_its_schedule_says_so_unless_that_exists(site):
     def log(every):
         (worker := site.worker(every=every)).end()

@@ -23,6 +23,8 @@ WAIT_SECONDS = 45
 CONNECT_SECONDS = 15
 # A node that has just started tells its former features. For this long, it is asked again for one that it lacks.
 _CATCH_UP_SECONDS = 3
+_PAUSING = "on_max_attempts='pause'", "pause steps", "choose 'fail'"
+_BINDING = "the option undo", "let a compensation wait for its step", "call the saga's undo(...) before the step"
 _LIMITS = method("GetWorkerLimits")
 
 
@@ -54,7 +56,7 @@ class Client:
         self.is_raftoral = True
         return None
 
-    async def require_pauses(self, chooser: str, patience: float) -> None:
+    async def require_pauses(self, chooser: str, patience: float, is_bound: bool = False) -> None:
         """Only a fresh answer shows that the server cannot pause. Without one, it raises the error of the call."""
         end = self.channel.loop.time() + min(patience / 2, _CATCH_UP_SECONDS)
         while not self.limits.pauses_steps:
@@ -64,9 +66,10 @@ class Client:
             if self.limits.pauses_steps:
                 return
             if error or self.channel.loop.time() > end:
+                option, lack, remedy = _BINDING if is_bound else _PAUSING
                 raise UsageError(
-                    f"{chooser} has on_max_attempts='pause', but this server cannot pause steps: "
-                    "use a Raftoral cluster whose nodes are all newer than 0.5.0, or choose 'fail'"
+                    f"{chooser} has {option}, but this server cannot {lack}: "
+                    f"use a Raftoral cluster whose nodes are all newer than 0.5.0, or {remedy}"
                 )
             await asyncio.sleep(0.1)
 

@@ -31,6 +31,7 @@ class CallOptions(TypedDict, total=False):
     lease: Duration
     queue: str
     on_max_attempts: Literal["pause", "fail"]
+    undo: Callable[[Any], object]
 
 
 def check_choice(on_max_attempts: object) -> None:
@@ -41,7 +42,7 @@ def check_choice(on_max_attempts: object) -> None:
 def checked(former: StepOptions, options: CallOptions) -> StepOptions:
     check_names(options, CallOptions)
     check_choice(options.get("on_max_attempts"))
-    given: dict[str, Any] = {name: value for name, value in options.items() if name != "name"}
+    given: dict[str, Any] = {name: value for name, value in options.items() if name not in ("name", "undo")}
     for name in given.keys() - {"queue", "on_max_attempts"}:
         given[name] = seconds(given[name])
         if not given[name] > 0:
@@ -70,12 +71,15 @@ def step_id(run: Run, name: str, is_chosen: bool) -> tuple[str, bool]:
 class Calls:
     """Begins steps and activities with the same options."""
 
-    def __init__(self, run: Run, options: StepOptions = _DEFAULTS, name: str | None = None) -> None:
-        self._run, self._options, self._name = run, options, name
+    def __init__(
+        self, run: Run, options: StepOptions = _DEFAULTS, name: str | None = None, undo: Callable[[Any], object] | None = None
+    ) -> None:
+        self._run, self._options, self._name, self._undo = run, options, name, undo
 
     def options(self, **options: Unpack[CallOptions]) -> "Calls":
         """Options stand apart from arguments: `ctx.options(attempts=5).step(charge, order)`."""
-        return Calls(self._run, checked(self._options, options), options.get("name", self._name))
+        name, undo = options.get("name", self._name), options.get("undo", self._undo)
+        return Calls(self._run, checked(self._options, options), name, undo)
 
     @overload
     def step(self, body: Callable[P, Awaitable[R]], /, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, R]: ...
@@ -97,16 +101,22 @@ class Calls:
         operation_id, has_key = step_id(run, name, self._name is not None)
         step = Step(run, operation_id, name)
         step.call, step.options, step.has_key = (body, args, kwargs), self._options, has_key
+        if self._undo is not None:
+            if not (saga := run.open_saga()):
+                run.refuse("the option undo works only within `async with ctx.saga()`: give a handler a saga of its own")
+            saga.bind(step, self._undo, hint, self._name is not None)
         if compensation:
             compensation.undone = step
         if run.host.observer:
             run.host.observer(run, operation_id, (args, kwargs))
-        return values.unpack(await step, hint)
+        return values.step_result(step.id, await step, hint)
 
     async def activity(self, name: str, /, *args: object) -> Any:
         """Runs an activity of a Temporal worker. It needs the option `queue`, and returns JSON's types."""
         run = self._run
         run.check_access()
+        if self._undo is not None:
+            run.refuse(f"only a step has the option undo: register the compensation of {name} by the saga's undo(...)")
         if self._options.queue in (None, run.queue):
             run.refuse(f"Temporal's workers have their own queue: write ctx.options(queue=...).activity('{name}', ...)")
         run.host.check_payload(packed := values.pack(*args), f"the input of {name}")

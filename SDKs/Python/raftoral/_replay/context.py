@@ -134,7 +134,10 @@ class Context(Calls):
         return child.workflow_id
 
     def saga(self) -> Saga:
-        """`async with ctx.saga() as undo` runs the compensations in reverse order if its block fails or is cancelled."""
+        """`async with ctx.saga() as undo` runs the compensations in reverse order if its block fails or is cancelled.
+
+        Within it, `ctx.options(undo=refund).step(charge, order)` binds `refund(result)` to its step.
+        """
         return Saga(self._run)
 
     def patched(self, name: str) -> bool:

@@ -92,6 +92,8 @@ class Activity(Operation):
 
     options: StepOptions
     input: Message
+    # A step with the option `undo`. Its attempts end only with their bodies or their leases.
+    is_bound = False
 
     @property
     def on_max_attempts(self) -> str | None:
@@ -121,9 +123,18 @@ class Step(Activity):
     has_key = True
     compensation: "Compensation | None" = None
     is_eager = False
+    # Of a bound step, also if it was cancelled too late.
+    stored_result: Message = None
+
+    def end(self, result: Message = None, error: BaseException | None = None) -> None:
+        if self.is_bound:
+            self.stored_result = result
+        super().end(result, error)
 
     def write(self, commands: Any) -> None:
         attributes = self.describe(commands, self.run.host.lease)
+        if self.is_bound:
+            attributes.retry_policy.non_retryable_error_types.append("RaftoralOnTimeout:wait")
         attributes.request_eager_execution = self.is_eager
         attributes.input.payloads[0].data = self.ticket = _tickets.randbytes(8)
         if self.compensation and self.compensation.undone:

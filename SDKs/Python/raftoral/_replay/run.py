@@ -8,7 +8,7 @@ import hashlib
 import json
 import uuid
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from .._errors import UsageError, business_failure
 from .._wire import values
@@ -16,12 +16,13 @@ from .._wire.codec import KEYS_HEADER, SIGNALS_HEADER, TRACE_HEADER
 from .._wire.failures import failure_of
 from .._wire.messages import Message, Payloads, command, duration, enum_value, message_type
 from .ids import StepIDs
-from .loop import IO_REMEDY, Future, RunLoop, Task
+from .loop import IO_REMEDY, Future, RunLoop, Task, scopes
 from .operations import Operation, Timer
 from .updates import Updates
 
 if TYPE_CHECKING:
     from .._app import Function
+    from .saga import Saga
 
 _Header = message_type("common.v1.Header")
 
@@ -106,6 +107,10 @@ class Run(RunLoop):
             if not [task for task in self.sagas.values() if not task.is_unwanted and task.cancel()]:
                 break
             super().settle()
+
+    def open_saga(self) -> "Saga | None":
+        """The innermost one around the calling code that has not ended."""
+        return next((cast("Saga", scope) for scope in reversed(scopes.get()) if scope in self.sagas), None)
 
     def next_id(self, name: str) -> str:
         """For operations other than steps. Their ids have no `#`, so they clash with none."""

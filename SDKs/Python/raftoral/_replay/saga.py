@@ -2,11 +2,12 @@
 
 import asyncio
 import dataclasses
+import inspect
 from collections.abc import Callable
 from typing import Any, ParamSpec, Unpack
 
 from .._errors import Failed, business_failure
-from .._wire.values import unwrapped
+from .._wire.values import step_result, unwrapped
 from .calls import CallOptions, checked, step_id, step_name
 from .loop import current_task, scopes
 from .operations import Step, StepOptions
@@ -27,6 +28,8 @@ class Compensation:
     is_unclear: bool = False
     # A timeout or a cancellation has come between the undo and its step.
     is_interrupted: bool = False
+    # The step that has it as its option `undo`, and the type of that step's result.
+    binding: tuple[Step, Any] | None = None
 
     def reads(self, member: str) -> bool:
         return {"attempt", member} <= set(getattr(getattr(unwrapped(self.call[0]), "__code__", None), "co_names", ()))
@@ -41,6 +44,19 @@ class Compensation:
         return f"it is not known which step {self.id} undoes: put one undo directly before each ctx.step"
 
 
+def _takes_result(body: Callable[..., object]) -> bool:
+    """The mistake would otherwise show only after the step has acted."""
+    try:
+        # A decorator may supply further arguments.
+        inspect.signature(body, follow_wrapped=False).bind(None)
+    except TypeError:
+        return False
+    except ValueError:
+        # Some built-in functions have no signature.
+        return True
+    return True
+
+
 class Undo:
     """Registers a compensation: `undo(refund, order)`. Call it before the step, because a failed step may have acted."""
 
@@ -48,6 +64,8 @@ class Undo:
         self._saga, self._options, self._name = saga, options, name
 
     def options(self, **options: Unpack[CallOptions]) -> "Undo":
+        if "undo" in options:
+            self._saga.run.refuse("a compensation is never undone: remove its option undo")
         return Undo(self._saga, checked(self._options, options), options.get("name", self._name))
 
     def __call__(self, body: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> None:
@@ -71,6 +89,23 @@ class Saga:
         self.compensations: list[Compensation] = []
         self.was_cancelled = False
 
+    def bind(self, step: Step, body: Callable[[Any], object], hint: Any, is_name_chosen: bool) -> None:
+        """Registers the option `undo` of a step. A single attempt or a fallback of the step does not suit its compensation."""
+        run, name = self.run, f"undo {step.name}"
+        choice = run.function._app._on_max_attempts or "pause"
+        options = step.options._replace(attempts=StepOptions().attempts, on_max_attempts=choice)
+        step.options, step.is_bound = step.options._replace(on_max_attempts=step.options.on_max_attempts or choice), True
+        compensation = Compensation(name, *step_id(run, name, is_name_chosen), (body, (), {}), options, next(run.serials))
+        compensation.undone, compensation.binding = step, (step, hint)
+        if not compensation.has_key and compensation.reads("key") or not step.has_key and compensation.reads("undone_key"):
+            run.refuse(f"{compensation.id} would have no safe key: name each step in a branch, with ctx.options(name=...)")
+        if not _takes_result(body):
+            run.refuse(
+                f"the option undo of {step.id} must be a function of the step's result: write undo=refund, "
+                "or undo=functools.partial(refund, order) for refund(order, result)"
+            )
+        self.compensations.append(compensation)
+
     async def __aenter__(self) -> Undo:
         self.run.check_access()
         self.outer = scopes.get()
@@ -88,6 +123,9 @@ class Saga:
                 # If an enclosing saga fails later, it undoes this block, too.
                 if self.outer and isinstance(enclosing := self.outer[-1], Saga):
                     enclosing.compensations += self.compensations
+                    # This block may be in a task that has outlived the enclosing one.
+                    if enclosing not in self.run.sagas and (further := self.run.open_saga()):
+                        further.compensations += [one for one in self.compensations if one.binding]
             elif isinstance(error, asyncio.CancelledError) or business_failure(error):
                 await self.compensate(error)
             elif self.compensations and isinstance(error, Exception):
@@ -106,6 +144,13 @@ class Saga:
             await self.outlast(branches)
         failures = []
         for compensation in sorted(self.compensations, key=lambda one: -one.serial):
+            if compensation.binding:
+                undone, hint = compensation.binding
+                # A step that was never scheduled cannot have acted.
+                if not undone.event_id:
+                    continue
+                result = None if undone.stored_result is None else step_result(undone.id, undone.stored_result, hint)
+                compensation.call = compensation.call[0], (result,), {}
             step = Step(self.run, compensation.id, compensation.name)
             step.call, step.options = compensation.call, compensation.options
             step.has_key, step.compensation = compensation.has_key, compensation

@@ -13,6 +13,8 @@ FAILURE_TEXT_LENGTH_MAX = 8_000
 # The details of one failure. Larger ones are left out.
 DETAIL_BYTE_COUNT_MAX = 256 << 10
 _CAUSE_COUNT_MAX = 5
+# The diagnosis has a remedy for this type.
+_UNFIT_RESULT = "UnfitResult"
 _OWN_FOLDER = os.path.dirname(os.path.dirname(__file__)) + os.sep
 _ENDINGS = {"timeout_failure_info": "TimedOut", "canceled_failure_info": "Cancelled", "terminated_failure_info": "Terminated"}
 
@@ -50,6 +52,9 @@ def new_failure(error: BaseException, depth: int = 0) -> Message:
             failure.application_failure_info.details.CopyFrom(details)
         except UsageError as problem:
             failure.message += f" ({_text(problem)})"
+    if not depth and (step_id := vars(error).get("_unfit_step_id")):
+        failure.application_failure_info.type = _UNFIT_RESULT
+        failure.message = f"the value of {step_id} does not fit its type hint: {' '.join(failure.message.split())}"
     if error.__cause__ is not None and depth < _CAUSE_COUNT_MAX:
         failure.cause.CopyFrom(failure_of(error.__cause__, depth + 1))
     return failure

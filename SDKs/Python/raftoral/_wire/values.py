@@ -114,6 +114,15 @@ def unpack(packed: Message, hint: Any = Any) -> Any:
     return take(payloads[0], hint) if payloads else None
 
 
+def step_result(step_id: str, packed: Message, hint: Any) -> Any:
+    """The error of a result that does not fit keeps its type for the code, and names the step for the diagnosis."""
+    try:
+        return unpack(packed, hint)
+    except ValueError as error:
+        vars(error)["_unfit_step_id"] = step_id
+        raise
+
+
 def unwrapped(function: Any) -> Any:
     """The function behind a partial one, a method or a callable object."""
     while isinstance(function, functools.partial):

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any, Literal
 from .._errors import CallError, UsageError, log
 from .._replay.operations import Step
 from .._wire import values
-from .._wire.failures import ending, new_failure
-from .._wire.messages import Message, Method, method
+from .._wire.failures import Failure, ending, new_failure
+from .._wire.messages import Message, Method, enum_value, method
 from .attempt import Attempt, current
 from .emitter import Emitter
 
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 _COMPLETED, _FAILED, _CANCELLED = (method(f"RespondActivityTask{name}") for name in ("Completed", "Failed", "Canceled"))
 _HEARTBEAT = method("RecordActivityTaskHeartbeat")
+_START_TO_CLOSE = enum_value("TIMEOUT_TYPE_START_TO_CLOSE")
 _REASONS = {
     "lost": "the attempt has lost its lease",
     "timeout": "the attempt has timed out",
@@ -138,6 +139,10 @@ class Execution:
     def aborted(self, reason: Abortion) -> tuple[Method, Message]:
         if reason == "cancelled":
             return _CANCELLED, self.request(_CANCELLED)
+        if reason == "timeout" and self.has_begun and self.step.is_bound:
+            # The server has left this timeout to the worker.
+            failure = Failure(message=_REASONS[reason], timeout_failure_info={"timeout_type": _START_TO_CLOSE})
+            return _FAILED, self.request(_FAILED, failure=failure)
         return _FAILED, self.request(_FAILED, failure=ending("Aborted", _REASONS[reason]))
 
     def report(self, how: Method, request: Message) -> None:

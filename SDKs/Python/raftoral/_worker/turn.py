@@ -41,8 +41,8 @@ class Turn:
     next: tuple[Message, float] | None = None
     closing: Message = None
     sent = 0.0
-    # The id of a new step that chooses to pause, unless the server is known to offer that.
-    pausing_id = ""
+    # A new step that chooses to pause or has the option `undo`, unless the server is known to offer these.
+    pausing: Activity | None = None
 
     def __init__(self, runs: "Runs", task: Message, run_id: str) -> None:
         self.runs, self.worker, self.task, self.run_id = runs, runs.worker, task, run_id
@@ -87,7 +87,7 @@ class Turn:
             raise
         except BaseException as mistake:  # noqa: BLE001
             return self.fail(mistake)
-        if self.worker.client.settings.codec or self.pausing_id:
+        if self.worker.client.settings.codec or self.pausing:
             self.runs.after(self.prepare(completion), self.send)
         else:
             self.send(completion, None)
@@ -135,8 +135,8 @@ class Turn:
             open_count += operation.is_work
             if isinstance(operation, Step) and steps.reserve(operation):
                 self.eager[operation.id] = operation
-            if not can_pause and isinstance(operation, Activity) and operation.on_max_attempts == "pause":
-                self.pausing_id = operation.id
+            if not can_pause and isinstance(operation, Activity) and (operation.is_bound or operation.on_max_attempts == "pause"):
+                self.pausing = operation
             run.unsent.pop(operation.id).write(commands)
             if not isinstance(operation, Step):
                 byte_count += commands[-1].ByteSize()
@@ -154,8 +154,8 @@ class Turn:
         )
 
     async def prepare(self, completion: Message) -> Message:
-        if self.pausing_id:
-            await self.worker.client.require_pauses(f"the step {self.pausing_id}", self.worker.lease)
+        if self.pausing:
+            await self.worker.client.require_pauses(f"the step {self.pausing.id}", self.worker.lease, self.pausing.is_bound)
         return await self.encode(completion) if self.worker.client.settings.codec else completion
 
     async def encode(self, completion: Message) -> Message:

@@ -64,16 +64,19 @@ export class Client {
   }
 
   /** Only a fresh answer shows that the server cannot pause. Without one, it throws the error of the call. */
-  async requirePauses(chooser: string, patience: number): Promise<void> {
+  async requirePauses(chooser: string, patience: number, isBound = false): Promise<void> {
     const end = performance.now() + Math.min(patience / 2, CATCH_UP_MILLISECONDS);
     while (!this.limits.pausesSteps) {
       const error = await this.learnLimits(Math.min(patience, this.settings.timeout));
       if (error && codeOf(error) !== "UNIMPLEMENTED") throw error;
       if (this.limits.pausesSteps) return;
       if (error || performance.now() > end) {
+        const [option, lack, remedy] = isBound
+          ? ["the option undo", "let a compensation wait for its step", "call the saga's undo(…) before the step"]
+          : ['onMaxAttempts: "pause"', "pause steps", 'choose "fail"'];
         throw new UsageError(
-          `${chooser} has onMaxAttempts: "pause", but this server cannot pause steps: ` +
-            'use a Raftoral cluster whose nodes are all newer than 0.5.0, or choose "fail"',
+          `${chooser} has ${option}, but this server cannot ${lack}: ` +
+            `use a Raftoral cluster whose nodes are all newer than 0.5.0, or ${remedy}`,
         );
       }
       await sleep(100);

@@ -14,7 +14,7 @@ import { digest, uuid5 } from "./ids";
 import { isIsolated } from "./isolation";
 import { Activity, Child, checkOptions, Operation, Step, Wait } from "./operations";
 import type { Run } from "./run";
-import { Saga } from "./saga";
+import { type BoundUndo, boundStep, Saga } from "./saga";
 import { race } from "./scopes";
 import type { Handler } from "./updates";
 
@@ -46,8 +46,12 @@ export class RunContext implements Context {
     return this.#run.seemsLong && !this.#run.updates?.runningCount;
   }
 
-  step(name: string, body: StepBody, options?: Options): Promise<never> {
+  step(name: string, body: StepBody, options?: Options & { undo?: BoundUndo }): Promise<never> {
     const run = this.#run;
+    if (options && "undo" in options) {
+      const { undo, ...others } = options;
+      return undo === undefined ? this.step(name, body, others) : boundStep(run, name, body, others, undo).promise;
+    }
     run.checkStep(name, body, options);
     const id = run.stepId(name);
     if (run.undos.length === 1) run.undos[0].undone = id;

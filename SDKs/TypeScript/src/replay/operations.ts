@@ -5,6 +5,7 @@ import { Cancelled, ignore, UsageError } from "../errors";
 import type { Schema, StepOptions } from "../options";
 import type { StepBody } from "../types";
 import { duration, milliseconds } from "../wire/durations";
+import { unfitResults } from "../wire/failures";
 import type { Init } from "../wire/protobuf";
 import { type Command, CommandType, type Payloads, type ScheduleActivityTaskCommandAttributes } from "../wire/schema";
 import { checkNames } from "../wire/settings";
@@ -75,7 +76,11 @@ export class Operation {
 
   complete(result: Payloads): void {
     const value = unpack(result);
-    this.end(this.schema && !this.isUnwanted ? validated(value, this.schema, `the value of ${this.id}`) : value);
+    this.end(this.schema && !this.isUnwanted ? this.read(value, this.schema) : value);
+  }
+
+  protected read(value: unknown, schema: Schema<unknown>): Promise<unknown> {
+    return validated(value, schema, `the value of ${this.id}`);
   }
 }
 
@@ -97,6 +102,8 @@ export function checkOptions(options: StepOptions): void {
 export class Activity extends Operation {
   readonly attributes: Init<ScheduleActivityTaskCommandAttributes>;
   readonly choosesPause: boolean;
+  /** A step with the option `undo`. Its attempts end only with their bodies or their leases. */
+  isBound = false;
 
   constructor(
     run: Run,
@@ -142,6 +149,8 @@ export class Step extends Activity {
   ticket: string;
   readonly hasKey: boolean;
   isCompensation = false;
+  /** Of a bound step, also if it was cancelled too late. */
+  storedResult?: Payloads;
 
   constructor(
     run: Run,
@@ -157,6 +166,24 @@ export class Step extends Activity {
     super(run, id, name, options, { payloads: [payload] }, options.lease ?? run.host.app.lease);
     this.ticket = ticket;
     this.hasKey = hasKey;
+  }
+
+  bind(): void {
+    const { retryPolicy } = this.attributes;
+    this.isBound = true;
+    this.attributes.retryPolicy = {
+      ...retryPolicy,
+      nonRetryableErrorTypes: [...(retryPolicy?.nonRetryableErrorTypes ?? []), "RaftoralOnTimeout:wait"],
+    };
+  }
+
+  complete(result: Payloads): void {
+    if (this.isBound) this.storedResult = result;
+    super.complete(result);
+  }
+
+  protected read(value: unknown, schema: Schema<unknown>): Promise<unknown> {
+    return validated(value, schema, `the value of ${this.id}`, unfitResults);
   }
 
   cancel(): void {

@@ -1,10 +1,12 @@
 // Compensations that run when a block fails or is cancelled.
 
 import { Cancelled, Failed, intended, UsageError } from "../errors";
-import type { StepOptions } from "../options";
-import type { StepBody, Undo } from "../types";
+import type { Schema, StepOptions } from "../options";
+import type { Attempt, StepBody, Undo } from "../types";
+import { unpack, validated } from "../wire/values";
 import type { StepID } from "./ids";
 import { Step } from "./operations";
+import type { Run } from "./run";
 import { currentScope, Scope } from "./scopes";
 
 export interface Compensation {
@@ -14,14 +16,63 @@ export interface Compensation {
   options: StepOptions;
   serial: number;
   undone?: StepID;
+  /** The step that has it as its option `undo`. */
+  bound?: Step;
 }
+
+export type BoundUndo = (attempt: Attempt, result: never) => unknown;
 
 export function unclearUndo(id: string): UsageError {
   return new UsageError(`it is not known which step ${id} undoes: put one undo directly before each ctx.step`);
 }
 
+/** The innermost saga from this scope on that has not ended. */
+function openSaga(scope: Scope | undefined): Saga | undefined {
+  return scope && (scope instanceof Saga && scope.run.sagas.has(scope) ? scope : openSaga(scope.parent));
+}
+
+/** Begins a step that has the option `undo`. */
+export function boundStep(
+  run: Run,
+  name: string,
+  body: StepBody,
+  given: StepOptions & { schema?: Schema<unknown> },
+  undo: BoundUndo,
+): Step {
+  run.checkStep(name, body, given);
+  if (typeof undo !== "function") run.refuse("the option undo takes a function, as in { undo: (attempt, result) => … }");
+  const saga = openSaga(currentScope(run));
+  if (!saga) run.refuse("the option undo works only within ctx.saga: give a handler a saga of its own");
+  const [undone, id] = [run.stepId(name), run.stepId(`undo ${name}`)];
+  if ((!id.hasKey && /\bkey\b/.test(String(undo))) || (!undone.hasKey && String(undo).includes("undoneKey"))) {
+    run.refuse(`${id.id} would have no safe key: give each step in a branch a name of its own`);
+  }
+  if (run.undos.length === 1) run.undos[0].undone = undone;
+  const choice = run.host.app.onMaxAttempts ?? "pause";
+  const step = new Step(run, undone, name, body, { ...given, onMaxAttempts: given.onMaxAttempts ?? choice });
+  step.schema = given.schema;
+  step.bind();
+  const withResult: StepBody = async (attempt) => {
+    const { storedResult, schema } = step;
+    const value = storedResult && unpack(storedResult);
+    return undo(attempt, (storedResult && schema ? await validated(value, schema, `the value of ${step.id}`) : value) as never);
+  };
+  // A single attempt or a fallback of the step does not suit its compensation.
+  const options = { ...given, attempts: undefined, onMaxAttempts: choice };
+  saga.compensations.push({
+    id,
+    name: `undo ${name}`,
+    body: withResult,
+    options,
+    serial: run.stepIds.count,
+    undone,
+    bound: step,
+  });
+  return step;
+}
+
 export class Saga extends Scope {
-  private readonly compensations: Compensation[] = [];
+  readonly compensations: Compensation[] = [];
 
   async guard<T>(block: (undo: Undo) => Promise<T>): Promise<T> {
     const { run } = this;
@@ -48,6 +99,8 @@ export class Saga extends Scope {
       let outer = this.parent;
       while (outer && !(outer instanceof Saga)) outer = outer.parent;
       outer?.compensations.push(...this.compensations);
+      // This block may be in a branch that has outlived the enclosing one.
+      if (outer && !run.sagas.has(outer)) openSaga(outer)?.compensations.push(...this.compensations.filter((one) => one.bound));
       return result;
     } catch (error) {
       const cause = intended(error);
@@ -65,7 +118,10 @@ export class Saga extends Scope {
     const [failures, wasCancelled] = [new Map<string, Failed>(), this.isCancelledAbove()];
     // `Promise.all` leaves the other branches running, and none of them may act after its compensation.
     await this.stop();
-    for (const { id, name, body, options, undone } of [...this.compensations].sort((one, other) => other.serial - one.serial)) {
+    const newestFirst = [...this.compensations].sort((one, other) => other.serial - one.serial);
+    for (const { id, name, body, options, undone, bound } of newestFirst) {
+      // A step that was never scheduled cannot have acted.
+      if (bound && !bound.eventId) continue;
       const step = Object.assign(new Step(this.run, id, name, body, options, undone), { isCompensation: true });
       await step.promise.catch((error: Failed) => failures.set(`${step.id}: ${error.type}: ${error.message}`, error));
     }

@@ -17,6 +17,8 @@ const ENDINGS: Record<string, keyof Failure> = {
   Terminated: "terminatedFailureInfo",
 };
 const recorded = new WeakMap<object, Failure>();
+/** The errors of steps whose results do not fit their schemas. The diagnosis has a remedy for their type. */
+export const unfitResults = new WeakSet<object>();
 
 /** A failure from the history stays as it is, because a repair finds the failed step by it. */
 export function failureOf(error: unknown, depth = 0): Init<Failure> {
@@ -39,7 +41,7 @@ export function newFailure(thrown: unknown, depth = 0): Init<Failure> {
     message,
     stackTrace: String(error.stack ?? "").slice(0, FAILURE_TEXT_LENGTH_MAX),
     applicationFailureInfo: {
-      type: String(type),
+      type: !depth && unfitResults.has(error) ? "UnfitResult" : String(type),
       details,
       nonRetryable: thrown instanceof Failed || thrown instanceof UsageError,
     },

@@ -57,10 +57,13 @@ export function unpack(packed: Payloads): unknown {
   return packed.payloads[0] && take(packed.payloads[0]);
 }
 
-export async function validated<T>(value: unknown, schema: Schema<T>, what: string): Promise<T> {
+/** `errors` collects what it throws. A `catch` would delay the result, and so change the winner of a race. */
+export async function validated<T>(value: unknown, schema: Schema<T>, what: string, errors?: WeakSet<object>): Promise<T> {
   const result = await schema["~standard"].validate(value);
   if (!result.issues) return result.value;
-  throw new UsageError(`${what} does not fit its schema: ${result.issues.map((issue) => issue.message).join("; ")}`);
+  const error = new UsageError(`${what} does not fit its schema: ${result.issues.map((issue) => issue.message).join("; ")}`);
+  errors?.add(error);
+  throw error;
 }
 
 export function sizeOf(packed: Payloads): number {

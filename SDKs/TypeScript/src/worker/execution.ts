@@ -8,7 +8,7 @@ import { traced } from "../tracing";
 import { lengthOf } from "../wire/durations";
 import { ending, newFailure } from "../wire/failures";
 import type { Init } from "../wire/protobuf";
-import type { Failure, Payloads, PollActivityTaskQueueResponse } from "../wire/schema";
+import { type Failure, type Payloads, type PollActivityTaskQueueResponse, TimeoutType } from "../wire/schema";
 import { pack, toJson } from "../wire/values";
 import { StepAttempt } from "./attempt";
 import { Emitter } from "./emitter";
@@ -42,6 +42,8 @@ export class Execution {
   private emitter?: Emitter;
   /** Ends the wait for the body. */
   private abandon?: () => void;
+  /** Its compensation waits for the body, for as long as the server knows the attempt. */
+  private isBound = false;
   private abandonAt = Infinity;
   /** Ends the wait for a slot and for the step's closure. */
   private stopWaiting?: () => void;
@@ -102,10 +104,15 @@ export class Execution {
 
   private aborted(): Outcome {
     if (!this.abortion || this.abortion === "cancelled") return {};
+    if (this.abortion === "timeout" && this.hasBegun && this.isBound) {
+      // The server has left this timeout to the worker.
+      return { failure: { message: REASONS.timeout, timeoutFailureInfo: { timeoutType: TimeoutType.START_TO_CLOSE } } };
+    }
     return { failure: { ...ending("Aborted", REASONS[this.abortion]), source: this.source() } };
   }
 
   private async outcome(step: Step): Promise<Outcome> {
+    this.isBound = step.isBound;
     // A task that has been under way for long may belong to another worker by now.
     while (!this.abortion && performance.now() - this.confirmed > (this.lease * 2) / 3) await sleep(20);
     try {
@@ -150,7 +157,7 @@ export class Execution {
 
   abort(reason: keyof typeof REASONS): void {
     // A cancelled body may still act, so compensation has to wait for its end, its timeout or its lease.
-    const mustWait = reason === "cancelled" || (reason === "shutdown" && this.abortion === "cancelled");
+    const mustWait = this.isBound || reason === "cancelled" || (reason === "shutdown" && this.abortion === "cancelled");
     if (!mustWait) this.abandonAt = Math.min(this.abandonAt, performance.now() + ABORT_MILLISECONDS);
     if (this.abortion) return;
     this.abortion = reason;
@@ -177,7 +184,10 @@ export class Execution {
       if (answer.cancelRequested) this.abort("cancelled");
       if (answer.activityReset) this.abort("lost");
     } catch (error) {
-      if (["NOT_FOUND", "INVALID_ARGUMENT"].includes(codeOf(error))) return this.abort("lost");
+      if (["NOT_FOUND", "INVALID_ARGUMENT"].includes(codeOf(error))) {
+        this.isBound = false;
+        return this.abort("lost");
+      }
     }
     this.isRenewing = false;
   }

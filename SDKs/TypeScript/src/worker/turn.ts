@@ -39,8 +39,8 @@ export class Turn {
   private readonly firstId = this.task.history.events[0]?.eventId ?? 1;
   private withdrawn: Operation[] = [];
   private eagerCount = 0;
-  /** The id of a new step that chooses to pause, unless the server is known to offer that. */
-  private pausingId = "";
+  /** A new step that chooses to pause or has the option `undo`, unless the server is known to offer these. */
+  private pausing?: Activity;
   private closing?: Init<api.Command>;
 
   constructor(
@@ -63,7 +63,7 @@ export class Turn {
       const isWhole = !task.nextPageToken.length && !client.settings.codec && (this.entry.startedId || this.firstId === 1);
       const events = isWhole ? task.history.events : await this.load();
       const completion = await isolated(() => this.decide(events));
-      if (this.pausingId) await client.requirePauses(`the step ${this.pausingId}`, worker.app.lease);
+      if (this.pausing) await client.requirePauses(`the step ${this.pausing.id}`, worker.app.lease, this.pausing.isBound);
       const common = runs.cache.countMax && !worker.isStopping ? runs.stickyFields : runs.plainFields;
       const data = await client.seal(COMPLETE, client.encode(COMPLETE, completion, common));
       sent = performance.now();
@@ -134,7 +134,7 @@ export class Turn {
       openCount += Number(operation.isWork);
       byteCount += operation.inputByteCount;
       if (operation instanceof Step && this.worker.steps.reserve(operation)) this.eagerCount++;
-      if (!canPause && operation instanceof Activity && operation.choosesPause) this.pausingId = operation.id;
+      if (!canPause && operation instanceof Activity && (operation.isBound || operation.choosesPause)) this.pausing = operation;
       completion.commands.push(operation.command);
       run.unsent.delete(operation);
     }

@@ -70,6 +70,18 @@ def test_the_choice_of_a_step_wins_over_that_of_its_app_and_answers_reach_the_co
     assert (replay.wait(), replay.out.text.strip()) == (0, "3")
 
 
+def test_a_run_says_what_to_do_about_a_result_of_the_wrong_type(site):
+    site.configure(lease=2)
+    site.worker(choice="pause")
+    await_pause(site, run := site.start("dated"))
+    site.command("step", "complete", run.id, "--result", "{}")
+    described = wait_for("the diagnosis", lambda: "stuck:" in (text := site.command("workflow", "describe", run.id)) and text)
+    assert 'UnfitResult "the value of ship#1 does not fit' in described and "reset the workflow to before the step" in described
+    site.open_gate("up")
+    site.reset(run)
+    assert result(run) == 2001
+
+
 @pytest.mark.variant
 def test_a_step_that_an_operator_fails_after_a_timeout_reaches_the_code(site):
     frozen = site.worker(choice="pause")

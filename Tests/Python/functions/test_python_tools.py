@@ -15,6 +15,7 @@ from opentelemetry import trace
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+from raftoral._wire.settings import Settings
 
 from support.nodes import free_port, wait_for
 from support.reference_data import REPOSITORY
@@ -130,3 +131,11 @@ def test_a_type_checker_sees_wrong_arguments(monkeypatch):
     found = subprocess.run([sys.executable, "-m", "mypy", "-c", TYPED], cwd=REPOSITORY, capture_output=True, text=True, check=False).stdout
     wrong = {f"<string>:{number}" for number, line in enumerate(TYPED.split("\n"), 1) if "# wrong" in line}
     assert {line.partition(": error")[0] for line in found.split("\n") if ": error" in line} == wrong, found
+
+
+def test_the_variables_of_clients_beat_the_general_ones_and_an_option_beats_both(monkeypatch):
+    monkeypatch.setenv("RAFTORAL_TOKEN_FILE", "general")
+    monkeypatch.setenv("RAFTORAL_CLIENT_TOKEN_FILE", "")
+    assert Settings(None, {}).token_file == "general"
+    monkeypatch.setenv("RAFTORAL_CLIENT_TOKEN_FILE", "client")
+    assert [Settings(None, options).token_file for options in ({}, {"token_file": "option"})] == ["client", "option"]

@@ -63,6 +63,7 @@ def test_the_job_that_the_status_prints_retries_all_but_single_attempts(shop):
     [job] = re.findall(r"^\s*raftoral (batch start .*)$", status, re.MULTILINE)
     assert shop.processes.run(*shlex.split(job), "--yes", "--wait")[0] == 0
     assert [player.activity_task().attempt for player in orders] == [3, 3]
+    assert " 3 of 4 " in table(shop, "workflow", "describe", "order-0")
 
     everything = ("batch", "start", "retry-steps", "--query", "WorkflowId = 'single'", "--reason", "all", "--yes", "--wait")
     assert "a of single" in shop.run(*everything, code=1)[1]
@@ -74,6 +75,8 @@ def test_the_job_that_the_status_prints_retries_all_but_single_attempts(shop):
 
 def test_the_code_gets_the_result_or_the_failure_of_an_answer(shop):
     done, given_up, many = (exhaust(shop, name) for name in ("done", "given-up", "many"))
+    error = shop.processes.run("step", "complete", "done", "--result", "nojson")[2]
+    assert "--result is not JSON" in error and "--input" not in error
     shop.run("step", "complete", "done", "--result", '{"receipt":7}')
     assert json.loads(end_of_step(done, "activity_task_completed").result.payloads[0].data) == {"receipt": 7}
     shop.run("step", "fail", "given-up", "--step", "Pack")
@@ -117,10 +120,13 @@ def test_a_failed_run_says_how_its_namespace_can_choose_to_pause(shop):
 
 def test_a_move_keeps_the_pause(shop, processes):
     exhaust(shop, "single", attempts=1)
+    exhaust(shop, "retried")
+    shop.run("step", "retry", "retried")
     new = Side(processes, processes.node("--bootstrap").wait_until_running(), shop.namespace)
     shop.run("export", "--out", "moved", "--move")
     new.take("moved")
     step = paused(new)["single"]
     assert step["isSingleAttempt"] and step["cause"] == "BankDown"
     new.run("step", "retry", "single", "--pause", step["pauseID"])
+    assert " 3 of 4 " in table(new, "workflow", "describe", "retried")
     assert new["single"].activity_task().attempt == 2

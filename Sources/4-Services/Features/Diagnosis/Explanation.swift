@@ -229,6 +229,9 @@ struct Explanation {
         }
     }
 
+    /// The type of the failure that our SDKs report for a step's result that the code cannot read.
+    private static let unfitResult = "UnfitResult"
+
     private var remedyForCode: String {
         switch group.cause {
         case Wait.nonDeterminism:
@@ -240,6 +243,9 @@ struct Explanation {
                 ? "Register the workflow on all nodes."
                 : "Register the type with the workers of \(queue). If the name is a mistake, terminate these workflows."
         case Wait.timeout: "Look for workflow code that blocks, and check the workers' logs."
+        case Self.unfitResult:
+            "Deploy code that accepts the stored result. If an operator has given a wrong one, you can instead reset the workflow "
+                + "to before the step, which then runs again with its key."
         case Wait.codec: "Give all nodes the codec and its keys, and restart them."
         default: "Fix the code and deploy it. The workflows then continue automatically."
         }

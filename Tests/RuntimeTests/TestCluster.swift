@@ -1,5 +1,6 @@
 import Foundation
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralModel
 import XCTest
@@ -16,6 +17,7 @@ final class TestCluster {
         var machine: ExecutionMachine
         var runtime: WorkflowRuntime?
         var messages: [String] = []
+        var troubles: [UInt32: RunTrouble] = [:]
 
         init(id: NodeID, machine: ExecutionMachine) {
             self.id = id
@@ -72,6 +74,8 @@ final class TestCluster {
             propose(command, from: id, completion)
         }
         runtime.onMessage = { [unowned node] in node.messages.append("\($0): \($1)") }
+        runtime.pausesSteps = { [unowned node] in node.machine.rules.pausesSteps }
+        runtime.onTrouble = { [unowned node] in node.troubles[$1] = $2 }
         node.runtime = runtime
     }
 
@@ -95,6 +99,20 @@ final class TestCluster {
         }
         XCTAssertEqual(Set(results.map { "\($0)" }).count, 1, "replicas agree")
         log.append((command, context, results[0]))
+        return results[0]
+    }
+
+    /// As `apply`, for the commands of clients and operators.
+    @discardableResult
+    func execute(_ command: ExecutionCommand) -> ExecutionResult {
+        index = index + 1
+        let context = ApplyContext(group: 1, index: index, timeMilliseconds: clock.wallMilliseconds)
+        let results = nodes.map { node in
+            let result = node.machine.apply(command, context).result
+            let effects = node.machine.takeFunctionEffects()
+            node.runtime?.handle(effects)
+            return result
+        }
         return results[0]
     }
 

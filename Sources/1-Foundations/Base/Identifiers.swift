@@ -133,7 +133,7 @@ package let namespaceGroupKey = "raftoral.group"
 package let namespaceOnMaxAttemptsKey = "raftoral.on_max_attempts"
 
 /// What becomes of a step whose attempts are used up.
-package enum OnMaxAttempts: String, CaseIterable, Sendable {
+public enum OnMaxAttempts: String, CaseIterable, Sendable {
     /// It waits for an operator's answer, and its run stays open.
     case pause
     /// The code gets its last failure.

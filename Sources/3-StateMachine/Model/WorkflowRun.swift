@@ -69,6 +69,8 @@ public struct HistoryEvent: Equatable, Sendable {
     public var isPending: Bool
     /// The positions that the code had reached when this step failed. 0: not known, or it has not failed.
     package var begunCount: UInt32 = 0
+    /// The step or activity has failed because it had no attempt left, and did not pause.
+    package var hasUsedUpAttempts = false
 
     public init(
         position: UInt32, kind: HistoryEventKind, key: String, value: Payload?, failure: String, attempt: UInt32,
@@ -143,6 +145,8 @@ public final class WorkflowRun {
     /// The entry that asks it to end; 0: none does.
     package var cancelIndex: LogIndex = 0
     package var cancelReason = ""
+    /// The steps that have paused and have no record yet, by position.
+    package var pauses: [UInt32: StepPause] = [:]
     private var inbox = RunInbox()
     private var progressPosition: UInt32?
     /// The last value of each variable, once the records are dropped.
@@ -279,13 +283,15 @@ extension WorkflowRun {
 
     /// What the function waits for at the position has come.
     package func complete(
-        _ position: UInt32, _ value: Payload? = nil, failure: String = "", index: LogIndex, timeMilliseconds: Int64
+        _ position: UInt32, _ value: Payload? = nil, failure: String = "", hasUsedUpAttempts: Bool = false,
+        index: LogIndex, timeMilliseconds: Int64
     ) {
         let place = self.index(of: position)
         guard place < records.count, records[place].position == position, records[place].isPending else { return }
         if records[place].kind.isMessage { inbox.endWait(at: position) }
         records[place].value = value
         records[place].failure = failure
+        records[place].hasUsedUpAttempts = hasUsedUpAttempts
         byteCount += (value?.byteCount ?? 0) + failure.utf8.count
         records[place].isPending = false
         records[place].index = index

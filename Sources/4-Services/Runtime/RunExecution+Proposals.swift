@@ -18,6 +18,9 @@ extension RunExecution {
     }
 
     func propose(encoded command: Command, at position: UInt32) {
+        if let step = command.stepThatChoosesPause, !runtime.pausesSteps() {
+            return hold(command, of: step, at: position)
+        }
         propose(command) { execution, result in
             if execution.isRecorded(position) {
                 execution.recordEvent(at: position)
@@ -41,6 +44,24 @@ extension RunExecution {
                 }
                 execution.propose(command, failures: failures + 1, settle)
             }
+        }
+    }
+
+    /// An older engine would drop the choice, and fail the step.
+    private func hold(_ command: Command, of step: String, at position: UInt32) {
+        let reason =
+            "step \"\(step)\" chooses to pause, which needs protocol level \(Version.applicationsLevel): upgrade all nodes"
+        runtime.log(id, reason)
+        report(RunTrouble(message: reason), at: position)
+        proposeAfterUpgrade(command, at: position)
+    }
+
+    private func proposeAfterUpgrade(_ command: Command, at position: UInt32) {
+        retry(after: .seconds(1)) { execution in
+            if execution.isRecorded(position) { return }
+            guard execution.runtime.pausesSteps() else { return execution.proposeAfterUpgrade(command, at: position) }
+            execution.report(nil, at: position)
+            execution.propose(encoded: command, at: position)
         }
     }
 
@@ -90,6 +111,13 @@ extension RunExecution {
 }
 
 extension Command {
+    fileprivate var stepThatChoosesPause: String? {
+        let pause = OnMaxAttempts.pause.rawValue
+        if case .checkpoint(let step) = self, step.exhaustion?.onMaxAttempts == pause { return step.key }
+        if case .delegation(let step) = self, step.onMaxAttempts == pause, step.attemptCountMax > 0 { return step.key }
+        return nil
+    }
+
     /// The place in the run's history that the command would fill.
     fileprivate var recordedPosition: UInt32? {
         switch self {

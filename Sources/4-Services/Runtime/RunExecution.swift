@@ -53,6 +53,8 @@ final class RunExecution {
     private enum Wait {
         case record(RunContinuation<HistoryEvent>)
         case delay(RunContinuation<Void>, any ScheduledTimer)
+        /// For the record of a step that may be paused, or for its retry.
+        case answer(RunContinuation<Void>)
     }
 
     let run: WorkflowRun
@@ -65,7 +67,7 @@ final class RunExecution {
     private(set) var state = State.running
     private var task: Task<Void, Never>?
     var nextPosition: UInt32 = 0
-    /// Behind the last record at the start: an earlier execution has come so far.
+    /// Behind the last record or pause at the start: an earlier execution has come so far.
     private let replayEnd: UInt32
     /// Below `firstDelayID`: the position whose record is waited for.
     private var waits: [WaitID: Wait] = [:]
@@ -102,23 +104,24 @@ final class RunExecution {
     private static let cancellation = UInt32.max
     /// The function has been told to end: it gets no further than to undo what it has done.
     private(set) var isCancelled = false
-    private let errors: TypedErrors?
+    let definition: WorkflowDefinition
 
-    init(run: WorkflowRun, runtime: WorkflowRuntime, errors: TypedErrors?, executedIndex: LogIndex?) {
+    init(run: WorkflowRun, runtime: WorkflowRuntime, definition: WorkflowDefinition, executedIndex: LogIndex?) {
         self.run = run
         self.executedIndex = executedIndex
         codec = runtime.codec
-        self.errors = errors
+        self.definition = definition
         self.runtime = runtime
         limits = runtime.limits
         id = run.id
         epoch = run.epoch
-        replayEnd = run.records.last.map { $0.position + 1 } ?? 0
+        replayEnd = run.pauses.keys.reduce(run.records.last.map { $0.position + 1 } ?? 0) { max($0, $1 + 1) }
         executor = RunExecutor(run, scheduler: runtime.scheduler)
     }
 
-    func start(_ definition: WorkflowDefinition) {
+    func start() {
         executor.execution = self
+        if let mistake = definition.mistake { runtime.onMisuse?(id, mistake) }
         let context = WorkflowContext(self)
         let execution = LoopBound(self, to: executor.scheduler.loop)
         let (input, trace) = (decoded(run.input, of: "the input"), run.trace)
@@ -193,6 +196,7 @@ final class RunExecution {
                     + "\"\(record.key)\", the code asks for the \(kind) \"\(key)\"")
             throw CancellationError()
         }
+        try requireSamePause(kind, key, at: position)
         return position
     }
 
@@ -200,18 +204,33 @@ final class RunExecution {
     func isRecorded(_ position: UInt32) -> Bool { run.hasRecord(at: position) || runtime.onRest != nil }
 
     /// Waits until the position is recorded and it is its turn.
-    func record(at position: UInt32) async throws -> HistoryEvent {
-        let wait = WaitID(position)
+    func record(at position: UInt32, outlastsTask: Bool = false) async throws -> HistoryEvent {
+        try await suspend(as: WaitID(position), outlastsTask: outlastsTask) { continuation in
+            waits[WaitID(position)] = .record(continuation)
+            recordEvent(at: position)
+        }
+    }
+
+    /// Waits until the engine has changed something at the position. That is no delivery: the code sees nothing of it.
+    func waitForChange(at position: UInt32) async throws {
+        try await suspend(as: WaitID(position)) { waits[WaitID(position)] = .answer($0) }
+    }
+
+    /// - Parameter outlastsTask: the cancellation of the task does not end the wait.
+    private func suspend<Value>(
+        as wait: WaitID, outlastsTask: Bool = false, _ begin: (RunContinuation<Value>) -> Void
+    ) async throws -> Value {
         let executor = executor
         return try await withTaskCancellationHandler {
             try await withRunContinuation { continuation in
                 // Cancelled before this runs, the task would not be found by who cancels it.
-                guard isRunning, !Task.isCancelled else { return continuation.resume(throwing: CancellationError()) }
-                waits[wait] = .record(continuation)
-                recordEvent(at: position)
+                guard isRunning, outlastsTask || !Task.isCancelled else {
+                    return continuation.resume(throwing: CancellationError())
+                }
+                begin(continuation)
             }
         } onCancel: {
-            executor.scheduler.enqueue(.cancel(wait), on: executor)
+            if !outlastsTask { executor.scheduler.enqueue(.cancel(wait), on: executor) }
         }
     }
 
@@ -237,16 +256,9 @@ final class RunExecution {
     func delay(_ duration: Nanoseconds) async throws { try await delay(duration, as: makeDelayID()) }
 
     func delay(_ duration: Nanoseconds, as wait: WaitID) async throws {
-        let executor = executor
-        return try await withTaskCancellationHandler {
-            try await withRunContinuation { continuation in
-                // Cancelled before this runs, the task would not be found by who cancels it.
-                guard isRunning, !Task.isCancelled else { return continuation.resume(throwing: CancellationError()) }
-                let timer = runtime.clock.schedule(after: duration) { [weak self] in self?.endDelay(wait) }
-                waits[wait] = .delay(continuation, timer)
-            }
-        } onCancel: {
-            executor.scheduler.enqueue(.cancel(wait), on: executor)
+        try await suspend(as: wait) { continuation in
+            let timer = runtime.clock.schedule(after: duration) { [weak self] in self?.endDelay(wait) }
+            waits[wait] = .delay(continuation, timer)
         }
     }
 
@@ -276,6 +288,10 @@ final class RunExecution {
     func recordEvent(at position: UInt32) {
         if !withdrawalWaits.isEmpty { wakeWithdrawals() }
         if position == unrecordedMarker { return didRecordMarker() }
+        if case .answer(let continuation) = waits[WaitID(position)] {
+            waits[WaitID(position)] = nil
+            return continuation.resume()
+        }
         guard let index = run.completingIndex(at: position),
             waits.index(forKey: WaitID(position)) != nil || messageWaits.abandoned.contains(position)
         else { return }
@@ -328,9 +344,11 @@ final class RunExecution {
     var isAtRest: Bool {
         guard state != .stopped else { return true }
         guard isRunning, !waits.isEmpty, openBodyCount == 0, deliveries.isEmpty, retries.isEmpty else { return false }
+        // The end of a pause that no task waits for is being proposed.
+        guard run.pauses.allSatisfy({ $0.value.isRetried || openWaits.contains($0.key) }) else { return false }
         return executor.scheduler.isIdle(executor)
             && waits.keys.allSatisfy { wait in
-                wait.position.map { run.record(at: $0)?.isPending == true } ?? true
+                wait.position.map { run.record(at: $0)?.isPending ?? isPaused(at: $0) } ?? true
             }
     }
 
@@ -358,6 +376,7 @@ final class RunExecution {
     func cancel(_ wait: WaitID) {
         switch waits.removeValue(forKey: wait) {
         case .record(let continuation): continuation.resume(throwing: CancellationError())
+        case .answer(let continuation): continuation.resume(throwing: CancellationError())
         case .delay(let continuation, let timer):
             timer.cancel()
             continuation.resume(throwing: CancellationError())
@@ -402,17 +421,18 @@ final class RunExecution {
                 " at position \(record.position): the history holds the \(record.kind) "
                     + "\"\(record.key)\", the code ends before it")
         }
+        requireNoMissedPause()
         return isRunning
     }
 
     /// The error itself, for those who know its type.
     func typed(_ error: any Error) -> Payload? {
-        guard let payload = errors?.encode(error) else { return nil }
+        guard let payload = definition.errors?.encode(error) else { return nil }
         return payload.data.count <= limits.payloadByteCountMax ? payload : nil
     }
 
     /// The error that was recorded so; nil when it is of another type.
-    func error(in payload: Payload?) -> (any Error)? { payload.flatMap { errors?.decode($0) } }
+    func error(in payload: Payload?) -> (any Error)? { payload.flatMap { definition.errors?.decode($0) } }
 
     /// Ends the run as failed whatever its function makes of it.
     func fail(_ message: String) {

@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralModel
 
-/// How often and at what pace a step is tried. The pauses are not durable: a new owner begins with the first attempt.
+/// How often and at what pace a step is tried. The waits between attempts are not durable: a new owner begins with the first attempt.
 public struct RetryPolicy: Equatable, Sendable {
     public var attemptCountMax: UInt32
     /// Before the second attempt.
@@ -11,6 +11,8 @@ public struct RetryPolicy: Equatable, Sendable {
     public var backoffMax: Duration
     /// No attempt begins later than this after the first one. Nil: only their number counts.
     public var durationMax: Duration?
+    /// Nil: the workflow or the namespace chooses.
+    private(set) var choice: OnMaxAttempts?
 
     public init(
         attemptCountMax: UInt32 = 3, initialBackoff: Duration = .milliseconds(100), backoffFactor: Double = 2,
@@ -36,6 +38,14 @@ public struct RetryPolicy: Equatable, Sendable {
     /// Any number of attempts, 1 s apart at first and 100 s in the end.
     public static let untilItSucceeds = RetryPolicy(
         attemptCountMax: .max, initialBackoff: .seconds(1), backoffMax: .seconds(100))
+
+    /// This policy with the step's own choice, which counts before those of the workflow and the namespace:
+    /// `retry: .default.onMaxAttempts(.fail)`. The end of `durationMax` fails a step in any case, also a paused one.
+    public func onMaxAttempts(_ choice: OnMaxAttempts) -> RetryPolicy {
+        var policy = self
+        policy.choice = choice
+        return policy
+    }
 
     /// The pause after the given attempt, counted from 1.
     func backoff(after attempt: UInt32) -> Nanoseconds {
@@ -77,7 +87,7 @@ public struct StepToken: Hashable, Sendable, CustomStringConvertible {
     }
     public var position: UInt32
     public var epoch: Epoch
-    /// From 1 in each epoch.
+    /// From 1 in each epoch. After a pause, the numbers continue from the attempts before it.
     public var attempt: UInt32
 
     public var description: String { keys[position] }

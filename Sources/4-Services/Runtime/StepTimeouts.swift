@@ -64,7 +64,7 @@ extension WorkflowContext {
         _ body: @escaping @Sendable (StepToken) async throws -> Payload
     ) async throws -> Output {
         try await recorded(.step, name) { execution, position in
-            try await attempts(of: name, retry, execution, position) { token in
+            try await execution.attempts(of: name, retry, at: position) { token in
                 try await execution.perform(body, token, of: name, on: executor ?? bodyExecutor, within: timeout)
             }
         }
@@ -100,10 +100,14 @@ extension RunExecution {
         var lastHeartbeat: Nanoseconds?
     }
 
-    /// Throws `StepTimedOut` when the body has not ended in time, and leaves it alone then.
-    fileprivate func perform(
+    /// For how long a body may outlast its timeout before its run counts as stuck.
+    private static let overdueGrace = Nanoseconds.seconds(1)
+
+    /// Throws `StepTimedOut` when the body has not ended in time.
+    /// - Parameter awaitsBody: the attempt ends only with its body. Otherwise a body that is cancelled is left alone.
+    func perform(
         _ body: @escaping @Sendable (StepToken) async throws -> Payload, _ token: StepToken, of name: String,
-        on target: StepExecutor, within timeout: Duration
+        on target: StepExecutor, within timeout: Duration, awaitsBody: Bool = false
     ) async throws -> Payload {
         let wait = makeDelayID()
         let loop = executor.scheduler.loop
@@ -125,13 +129,34 @@ extension RunExecution {
             execution.value.endDelay(wait)
         }
         defer { task.cancel() }
-        try await delay(timeout.nanoseconds, as: wait)
-        while attempt.value.outcome == nil, let last = attempt.value.lastHeartbeat {
-            let silence = clock.value.now - last
-            guard silence < timeout.nanoseconds else { break }
-            try await delay(timeout.nanoseconds - silence, as: wait)
+        do {
+            try await delay(timeout.nanoseconds, as: wait)
+            while attempt.value.outcome == nil, let last = attempt.value.lastHeartbeat {
+                let silence = clock.value.now - last
+                guard silence < timeout.nanoseconds else { break }
+                try await delay(timeout.nanoseconds - silence, as: wait)
+            }
+        } catch {
+            guard awaitsBody, isRunning else { throw error }
+            await end(task, token, of: name, overdueAfter: max(timeout.nanoseconds, Self.overdueGrace))
         }
-        guard let outcome = attempt.value.outcome else { throw StepTimedOut(timeout: timeout) }
-        return try outcome.get()
+        if let outcome = attempt.value.outcome { return try outcome.get() }
+        if awaitsBody { await end(task, token, of: name, overdueAfter: Self.overdueGrace) }
+        throw StepTimedOut(timeout: timeout)
+    }
+
+    /// Cancels the body, and waits for its end.
+    private func end(_ body: Task<Void, Never>, _ token: StepToken, of name: String, overdueAfter: Nanoseconds) async {
+        body.cancel()
+        var isReported = false
+        let timer = runtime.clock.schedule(after: overdueAfter) { [weak self] in
+            guard let self, isRunning else { return }
+            isReported = true
+            report(
+                RunTrouble(step: name, failureCount: token.attempt, message: "", isOverdue: true), at: token.position)
+        }
+        await body.value
+        timer.cancel()
+        if isReported, isRunning { report(nil, at: token.position) }
     }
 }

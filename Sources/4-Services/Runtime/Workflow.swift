@@ -23,11 +23,17 @@ public protocol Workflow: Sendable, _IntegerVersion {
     associatedtype Failure: Error & Codable = Never
     /// What the run reports while it continues: `Context.report`.
     associatedtype Progress: Codable & Sendable = Never
+    /// The type of `onMaxAttempts`, which Swift infers. A fixed one would pass over a declaration of any other type.
+    // swift-format-ignore: TypeNamesShouldBeCapitalized
+    associatedtype _OnMaxAttempts = OnMaxAttempts?
 
     /// By which the cluster knows it. The name of the type, unless said otherwise.
     static var workflowType: String { get }
     /// From 1. Runs continue with the version that they began with: keep it registered, and give changed steps a new one.
     static var version: UInt32 { get }
+    /// What becomes of its steps and activities when their attempts are used up, unless their retry policies say so:
+    /// `static let onMaxAttempts = OnMaxAttempts.pause`. Without it, the namespace chooses.
+    static var onMaxAttempts: _OnMaxAttempts { get }
 
     func run(_ input: Input, _ context: TypedWorkflowContext<Self>) async throws -> Output
 }
@@ -41,6 +47,18 @@ extension Workflow {
 
     public static var workflowType: String { "\(Self.self)" }
     public static var version: UInt32 { UInt32(clamping: integerVersion) }
+    public static var onMaxAttempts: OnMaxAttempts? { nil }
+}
+
+extension Workflow {
+    /// Within this protocol, the name alone could also mean the default.
+    static var choice: OnMaxAttempts? { (onMaxAttempts as _OnMaxAttempts) as? OnMaxAttempts }
+
+    static var mistakeInChoice: String? {
+        if _OnMaxAttempts.self == OnMaxAttempts.self || _OnMaxAttempts.self == OnMaxAttempts?.self { return nil }
+        return "onMaxAttempts of workflow \"\(workflowType)\" has the type \(_OnMaxAttempts.self): "
+            + "write `static let onMaxAttempts = OnMaxAttempts.pause`, or give the property another name"
+    }
 }
 
 /// Makes `static let version = 2` set the version of a `Workflow`, although Swift gives it the type `Int`.

@@ -84,7 +84,8 @@ extension WorkflowContext {
                     initialBackoffMilliseconds: max(1, retry.initialBackoff.milliseconds),
                     backoffFactor: max(1, retry.backoffFactor), backoffMillisecondsMax: retry.backoffMax.milliseconds,
                     totalMilliseconds: retry.durationMax.map { max(1, $0.milliseconds) } ?? 0,
-                    heartbeatMilliseconds: heartbeat.map { max(1, $0.milliseconds) } ?? 0))
+                    heartbeatMilliseconds: heartbeat.map { max(1, $0.milliseconds) } ?? 0,
+                    onMaxAttempts: execution.value.choice(retry)?.rawValue ?? ""))
         }
         return try result(of: record, nil)
     }

@@ -59,7 +59,7 @@ public class WorkflowContext: @unchecked Sendable {
     ///
     /// Errors are tried again as `retry` says, but for `WorkflowFailure` and `NonRetryable`. Give the token to other
     /// systems, so that a body which runs twice acts once. Throws `StepFailed` when the step failed for good, in
-    /// every replay.
+    /// every replay. A step that has used up its attempts waits for an operator instead, where `OnMaxAttempts.pause` is chosen.
     ///
     /// A body that blocks or computes for long belongs on `.threadPool`.
     @concurrent
@@ -68,7 +68,7 @@ public class WorkflowContext: @unchecked Sendable {
         _ body: @Sendable (StepToken) async throws -> Output
     ) async throws -> Output {
         try await recorded(.step, name) { execution, position in
-            try await attempts(of: name, retry, execution, position) { token in
+            try await execution.attempts(of: name, retry, at: position) { token in
                 try await execution.performTraced(
                     { try JSON.encode(try await body($0)) }, token, of: name, on: executor ?? bodyExecutor)
             }
@@ -91,7 +91,7 @@ public class WorkflowContext: @unchecked Sendable {
         _ body: @Sendable (StepToken) async throws -> Void
     ) async throws {
         let _: Nothing = try await recorded(.step, name) { execution, position in
-            try await attempts(of: name, retry, execution, position) { token in
+            try await execution.attempts(of: name, retry, at: position) { token in
                 try await execution.performTraced(
                     {
                         try await body($0)
@@ -209,6 +209,8 @@ public class WorkflowContext: @unchecked Sendable {
         var value: Payload?
         var failure = ""
         var attempt: UInt32
+        /// Set if the step has no attempt left, so that it may pause.
+        var exhaustion: StepExhaustion?
     }
 
     /// True while the code repeats what it did in an earlier execution. False in the bodies of steps, which are not repeated.
@@ -222,9 +224,6 @@ public class WorkflowContext: @unchecked Sendable {
     /// False in a task of the run while it executes on an actor with its own thread.
     var isOnLoop: Bool { run.scheduler.loop.isIsolatingCurrentContext() != false }
 
-    /// What is undone is not cancelled.
-    private func isCancelled(_ execution: RunExecution) -> Bool { execution.isCancelled && !WorkflowSaga.isUndoing }
-
     func enter(_ kind: HistoryEventKind, _ key: String) throws -> RunExecution {
         // A step on other threads is inside of the run, too, though not on its executor.
         if let scope = StepScope.current, scope.run === run, scope.isCurrentTaskInside {
@@ -237,31 +236,32 @@ public class WorkflowContext: @unchecked Sendable {
             }
             throw WorkflowMisuse.outsideOfRun
         }
-        guard execution.value.isRunning, !Task.isCancelled, !isCancelled(execution.value) else {
+        guard execution.value.isRunning, !Task.isCancelled, !execution.value.isCallerCancelled else {
             throw CancellationError()
         }
         return execution.value
     }
 
+    /// - Parameter bind: for a step with a compensation, which outlasts the cancellation of its task. It is called with the
+    ///   step's idempotency key before the step begins.
     func recorded<Value: Codable & Sendable>(
-        _ kind: CheckpointKind, _ key: String, _ produce: (RunExecution, UInt32) async throws -> Outcome
+        _ kind: CheckpointKind, _ key: String, bind: ((String) -> Void)? = nil,
+        _ produce: (RunExecution, UInt32) async throws -> Outcome
     ) async throws -> Value {
         let execution = try enter(HistoryEventKind(kind), key)
         let position = try execution.claim(HistoryEventKind(kind), key)
+        bind?(StepKeys(execution.run)[position])
         if !execution.isRecorded(position) {
-            if execution.unrecordedMarker != nil { try await execution.waitForMarkers() }
+            if execution.unrecordedMarker != nil {
+                // A bound step gets a record in any case. Its body does not begin in a cancelled task.
+                do { try await execution.waitForMarkers() } catch { if bind == nil { throw error } }
+            }
             if let saga = WorkflowSaga.undone { try await execution.withdraw(saga.delegatedPositions) }
-            let outcome = try await produce(execution, position)
-            guard execution.isRunning, !Task.isCancelled else { throw CancellationError() }
-            let checkpoint = Command.Checkpoint(
-                run: execution.id, epoch: execution.epoch, position: position, kind: kind, key: key,
-                value: outcome.value, failure: outcome.failure, attempt: outcome.attempt,
-                begunCount: outcome.failure.isEmpty ? 0 : execution.nextPosition)
-            execution.propose(.checkpoint(checkpoint), at: position)
+            try await execution.proposeOutcome(kind, key, at: position, isBound: bind != nil, produce)
         }
-        let record = try await execution.record(at: position)
+        let record = try await execution.record(at: position, outlastsTask: bind != nil)
         guard record.failure.isEmpty, let value = record.value else {
-            if isCancelled(execution) { throw CancellationError() }
+            if execution.isCallerCancelled || bind != nil && Task.isCancelled { throw CancellationError() }
             throw execution.error(in: record.value)
                 ?? StepFailed(step: key, attempts: record.attempt, message: record.failure)
         }
@@ -280,67 +280,8 @@ public class WorkflowContext: @unchecked Sendable {
     private func once(
         _ name: String, _ execution: RunExecution, _ position: UInt32, _ compute: @Sendable () throws -> Payload
     ) async throws -> Outcome {
-        try await attempts(of: name, .none, execution, position) { token in
+        try await execution.attempts(of: name, .none, at: position, isStep: false) { token in
             try await execution.perform({ _ in try compute() }, token, of: name, on: .eventLoop)
-        }
-    }
-
-    func attempts(
-        of name: String, _ retry: RetryPolicy, _ execution: RunExecution, _ position: UInt32,
-        _ perform: (StepToken) async throws -> Payload
-    ) async throws -> Outcome {
-        var token = StepToken(keys: StepKeys(execution.run), position: position, epoch: execution.epoch, attempt: 1)
-        var beginning = execution.runtime.clock.now
-        var postponedCount: UInt32 = 0
-        var lastError: (any Error)?
-        execution.openBodyCount += 1
-        var isReported = false
-        defer {
-            execution.openBodyCount -= 1
-            if isReported, Task.isCancelled, execution.isRunning { execution.report(nil, at: position) }
-        }
-        while true {
-            do {
-                let value = try await perform(token)
-                let byteCountMax = execution.limits.payloadByteCountMax
-                if value.data.count <= byteCountMax { return Outcome(value: value, attempt: token.attempt) }
-                return Outcome(
-                    failure: tooLarge("result", value.data.count, byteCountMax), attempt: token.attempt)
-            } catch is AttemptPostponed {
-                postponedCount += 1
-                try await execution.delay(AttemptPostponed.pace.backoff(after: postponedCount))
-                if lastError == nil { beginning = execution.runtime.clock.now }
-                if let lastError, execution.runtime.clock.now - beginning >= retry.durationMax?.nanoseconds ?? .max {
-                    return Outcome(failure: execution.runtime.bounded(describe(lastError)), attempt: token.attempt - 1)
-                }
-            } catch {
-                lastError = error
-                guard execution.isRunning, !Task.isCancelled else { throw CancellationError() }
-                // What undoes something has no answers to give: it has to succeed.
-                let typed = WorkflowSaga.isUndoing ? nil : execution.typed(error)
-                let isFinal =
-                    typed != nil || error is WorkflowFailure || error is NonRetryable || error is WorkflowMisuse
-                let backoff = retry.backoff(after: token.attempt)
-                let isLate = retry.durationMax.map {
-                    execution.runtime.clock.now - beginning + backoff >= $0.nanoseconds
-                }
-                if isFinal || token.attempt >= retry.attemptCountMax || isLate == true || isCancelled(execution) {
-                    return Outcome(
-                        value: typed, failure: execution.runtime.bounded(describe(error)), attempt: token.attempt)
-                }
-                // Each report is an entry of the log, so they become rare.
-                if token.attempt >= 2, token.attempt.nonzeroBitCount == 1 {
-                    let trouble = RunTrouble(
-                        step: name.isEmpty ? "step" : name, failureCount: token.attempt,
-                        errorType: "\(type(of: error))", message: describe(error))
-                    execution.report(trouble, at: position)
-                    isReported = true
-                }
-                execution.openBodyCount -= 1
-                defer { execution.openBodyCount += 1 }
-                try await execution.delay(backoff)
-                token.attempt += 1
-            }
         }
     }
 }

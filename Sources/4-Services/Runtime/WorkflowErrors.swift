@@ -26,6 +26,19 @@ public struct StepFailed: Error, Equatable, Sendable, CustomStringConvertible {
     }
 }
 
+/// A saga has undone what it could, but compensations of bound steps have failed for good. Their steps may still be in effect.
+public struct CompensationFailed: Error, CustomStringConvertible {
+    /// In the order in which they ran. The compensation of the step `charge` is the step `undo charge`.
+    public let failures: [StepFailed]
+    /// What the body of the saga has thrown.
+    public let cause: any Error
+
+    public var description: String {
+        let cause = cause is CancellationError ? "cancelled" : describe(cause)
+        return "CompensationFailed: \(failures.map(\.description).joined(separator: "; ")). The saga's error: \(cause)"
+    }
+}
+
 /// A context used where it cannot be: the call did nothing.
 public enum WorkflowMisuse: Error, Equatable, Sendable, CustomStringConvertible {
     /// From a task that is not the run's own: `Task {}`, `Task.detached`, or another run.

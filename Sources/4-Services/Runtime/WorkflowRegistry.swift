@@ -7,6 +7,10 @@ struct WorkflowDefinition: Sendable {
     var body: @Sendable (WorkflowContext, Payload) async throws -> Payload
     /// Errors of this type are recorded as they are, and not as text alone.
     var errors: TypedErrors?
+    /// For the steps that make no choice of their own.
+    var onMaxAttempts: OnMaxAttempts?
+    /// Why its choice cannot be read. Nil: it can.
+    var mistake: String?
 }
 
 /// The workflows that a node can execute.
@@ -61,7 +65,7 @@ public struct WorkflowRegistry: Sendable {
                 try JSON.encode(
                     try await workflow.run(try JSON.input(input, of: type, version), TypedWorkflowContext<W>(context)))
             },
-            errors: TypedErrors(W.Failure.self))
+            errors: TypedErrors(W.Failure.self), onMaxAttempts: W.choice, mistake: W.mistakeInChoice)
     }
 
     public var types: [String] { definitions.keys.ordered() }

@@ -17,6 +17,8 @@ package struct RunTrouble {
     package var failureCount: UInt32 = 1
     package var errorType = ""
     package var message: String
+    /// The attempt has timed out, and its body still runs.
+    package var isOverdue = false
 
     /// The place of a trouble that belongs to no step.
     static let noPosition = UInt32.max
@@ -68,6 +70,8 @@ public final class WorkflowRuntime {
     package var admitsAttempt: @Sendable () -> Bool = { true }
     /// No attempt begins while a split may be moving the run, because its next owner would repeat it.
     package var isFrozen: (RunID) -> Bool = { _ in false }
+    /// Whether the cluster has the protocol level at which steps can pause.
+    package var pausesSteps: () -> Bool = { true }
     /// Set: the code is only checked against what is recorded. Hears of each rest of an execution.
     var onRest: ((RunExecution) -> Void)?
     /// Executions that wait for other runs. They hold no place: those runs may need it.
@@ -248,10 +252,10 @@ public final class WorkflowRuntime {
                 continue
             }
             let execution = RunExecution(
-                run: run, runtime: self, errors: definition.errors, executedIndex: takeExecutedIndex(of: run))
+                run: run, runtime: self, definition: definition, executedIndex: takeExecutedIndex(of: run))
             executions[id] = execution
             taskCount += 1
-            execution.start(definition)
+            execution.start()
         }
         let wasFull = isFull
         isFull = !queue.isEmpty

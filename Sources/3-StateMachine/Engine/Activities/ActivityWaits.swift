@@ -5,9 +5,10 @@ extension ActivityPart {
     /// The run waits for the first activity that needs an answer; else for the first that is overdue or fails; else for the one
     /// that has waited longest for a worker; else for any.
     var wait: Wait? {
-        if let paused = open.first(where: \.isExhausted) {
+        let paused = run.pausedSteps
+        if let first = paused.first {
             // A job can answer the others, so they must show.
-            let shown = open.first { $0.isExhausted && !$0.isSingleAttempt } ?? paused
+            let shown = paused.first { !$0.isSingleAttempt } ?? first
             return shown.wait(shown.isSingleAttempt ? .stepInDoubt : .stepPaused, .init(reading: shown.lastFailure))
         }
         var chosen: PendingActivity?

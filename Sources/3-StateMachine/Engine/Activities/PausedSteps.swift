@@ -6,7 +6,13 @@ import RaftoralTemporalMessages
 // nothing until an operator has answered. The attempts keep their numbers, because code may look for an earlier effect from the
 // second one on.
 //
-// A reset schedules the activity anew, and continue-as-new drops it. A split and a move keep the pause.
+// A reset schedules the activity anew, and continue-as-new drops it. A split and a move keep the pause. `SwiftPauses.swift` has the
+// steps of Swift workflows.
+
+extension Execution {
+    /// The activities and Swift steps that wait for an answer.
+    package var pausedSteps: [PendingActivity] { activities.open.filter(\.isExhausted) + swift.pausedSteps }
+}
 
 extension Temporal.RetryPolicy {
     package var onMaxAttempts: OnMaxAttempts? {
@@ -26,10 +32,21 @@ extension ActivityPause {
     }
 }
 
-extension PendingActivity {
+extension Temporal.Failure {
     /// The type of the failure that our SDKs report for a body that they have stopped.
     private static let abortedType = "Aborted"
 
+    /// A timeout or its worker has ended the attempt, and not its own code.
+    package var leavesOutcomeUnknown: Bool {
+        switch failureInfo {
+        case .timeoutFailureInfo: true
+        case .applicationFailureInfo(let info): info.type == Self.abortedType
+        default: false
+        }
+    }
+}
+
+extension PendingActivity {
     /// The attempt as the retry policy counts it.
     var countedAttempt: Int32 { max(1, attempt.saturatingSum(-max(0, formerAttemptCount))) }
 
@@ -44,13 +61,7 @@ extension PendingActivity {
     package var isSingleAttempt: Bool { attributes.retryPolicy?.maximumAttempts == 1 }
 
     /// Nobody has seen the last attempt end by itself.
-    package var isOutcomeUnknown: Bool {
-        switch Temporal.Failure(reading: lastFailure)?.failureInfo {
-        case .timeoutFailureInfo: true
-        case .applicationFailureInfo(let info): info.type == Self.abortedType
-        default: false
-        }
-    }
+    package var isOutcomeUnknown: Bool { Temporal.Failure(reading: lastFailure)?.leavesOutcomeUnknown ?? false }
 
     /// An activity that has used up its attempts gets them anew.
     mutating func endPause() {
@@ -89,8 +100,6 @@ extension ActivityPart {
     }
 
     fileprivate func take(_ asked: ExecutionCommand.AnswerStep, at index: Int, _ change: inout Change) {
-        run.state.answerFingerprints =
-            run.state.answerFingerprints.suffix(Self.rememberedAnswerCountMax - 1) + [asked.fingerprint]
         let eventID = self[index].scheduledEventID
         switch asked.answer {
         case .complete:
@@ -108,6 +117,11 @@ extension ActivityPart {
             modify(index) { $0.endPause() }
             beginAttempt(index, within: nil, &change)
         }
+    }
+
+    fileprivate func didTake(_ asked: ExecutionCommand.AnswerStep) {
+        run.state.answerFingerprints =
+            run.state.answerFingerprints.suffix(Self.rememberedAnswerCountMax - 1) + [asked.fingerprint]
     }
 
     fileprivate func hasTaken(_ asked: ExecutionCommand.AnswerStep) -> Bool {
@@ -135,9 +149,9 @@ extension ExecutionCommand.AnswerStep: EngineCommand {
             throw .invalid("the answer is none of retry, complete and fail")
         }
         let answersAny = change.injectedBugs.answersAnyPause
-        guard let index = run.activities.open.index(of: activityID, change.rules), run.activities[index].isExhausted,
-            run.activities[index].pause?.pauseID == pauseID || answersAny
-        else {
+        let index = run.activities.open.index(of: activityID, change.rules)
+        let step = index.map { run.activities[$0] } ?? run.swift.pausedSteps.first { $0.id.isExactly(activityID) }
+        guard let step, step.isExhausted, step.pause?.pauseID == pauseID || answersAny else {
             if run.activities.hasTaken(self) { return .done }
             reached("an answer names a pause that is over")
             throw .notFound(
@@ -145,8 +159,9 @@ extension ExecutionCommand.AnswerStep: EngineCommand {
             )
         }
         try Validation.refuse(for: Validation.payload(result.count, within: run.limits))
-        return engine.update(run, &change) { run, change in
-            run.activities.take(self, at: index, &change)
+        return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
+            if let index { run.activities.take(self, at: index, &change) } else { try run.swift.take(self, change) }
+            run.activities.didTake(self)
             return .done
         }
     }

@@ -67,6 +67,16 @@ package struct TroublePart: RunPart {
                 ?? (run.workflowTask.isFailing ? Trouble(count: run.workflowTask.nextAttempt - 1) : nil),
             trouble.persists || run.isSwiftWorkflow
         else { return nil }
+        if !trouble.step.isEmpty {
+            // A job finds paused steps by the reason of their run.
+            guard run.pausedSteps.isEmpty else { return nil }
+            if trouble.isTimeout {
+                return Wait(
+                    kind: .stepOverdue, queue: queue, failingActivity: trouble.step,
+                    cause: run.state.function.map { "\($0.owner)" } ?? "", sinceMilliseconds: trouble.sinceMilliseconds,
+                    name: trouble.step, attempt: trouble.count)
+            }
+        }
         return Wait(
             kind: trouble.step.isEmpty ? .workflowTaskFails : .activityFails, queue: queue,
             failingActivity: trouble.step, cause: trouble.causeName, sinceMilliseconds: trouble.sinceMilliseconds,

@@ -15,6 +15,7 @@ extension SwiftCommands {
         }
         var delegation = asked
         if !engine.rules.obeysAllFields { (delegation.isSignal, delegation.parentEnd) = (false, .unspecified) }
+        if !engine.rules.pausesSteps { delegation.onMaxAttempts = "" }
         let record = HistoryEvent(
             position: delegation.position, kind: delegation.kind,
             key: delegation.key, value: nil, failure: "", attempt: 1, epoch: delegation.epoch, index: change.index,
@@ -90,6 +91,7 @@ extension Temporal.Command {
         func duration(_ milliseconds: UInt64) -> Temporal.Duration {
             .init(milliseconds: Int64(clamping: milliseconds))
         }
+        let choice = OnMaxAttempts(rawValue: delegation.onMaxAttempts)
         self.init(
             commandType: .scheduleActivityTask,
             attributes: .scheduleActivityTaskCommandAttributes(
@@ -102,7 +104,8 @@ extension Temporal.Command {
                         initialInterval: duration(delegation.initialBackoffMilliseconds),
                         backoffCoefficient: delegation.backoffFactor,
                         maximumInterval: duration(delegation.backoffMillisecondsMax),
-                        maximumAttempts: Int32(clamping: delegation.attemptCountMax)))))
+                        maximumAttempts: Int32(clamping: delegation.attemptCountMax),
+                        nonRetryableErrorTypes: choice.map { [$0.errorType] } ?? []))))
     }
 }
 
@@ -147,6 +150,7 @@ struct DelegationEnd {
     let startEventID: Int64
     private(set) var value: Payload?
     private(set) var failure = ""
+    private(set) var hasUsedUpAttempts = false
 
     /// Nil for all other events.
     init?(_ attributes: EventAttributes?) {
@@ -155,8 +159,8 @@ struct DelegationEnd {
         switch attributes {
         case .activityTaskCompletedEventAttributes(let end): value = Payload(list: end.result) ?? .null
         case .childWorkflowExecutionCompletedEventAttributes(let end): value = Payload(list: end.result) ?? .null
-        case .activityTaskFailedEventAttributes(let end): fail(end.failure)
-        case .activityTaskTimedOutEventAttributes(let end): fail(end.failure)
+        case .activityTaskFailedEventAttributes(let end): fail(end.failure, end.retryState)
+        case .activityTaskTimedOutEventAttributes(let end): fail(end.failure, end.retryState)
         case .childWorkflowExecutionFailedEventAttributes(let end): fail(end.failure)
         case .activityTaskCanceledEventAttributes, .childWorkflowExecutionCanceledEventAttributes:
             failure = "it was cancelled"
@@ -170,7 +174,8 @@ struct DelegationEnd {
         }
     }
 
-    private mutating func fail(_ encoded: [UInt8]) {
+    private mutating func fail(_ encoded: [UInt8], _ retryState: Temporal.RetryState? = nil) {
+        hasUsedUpAttempts = retryState == .maximumAttemptsReached
         let failure = FunctionFailure(encoded)
         self.failure = failure.message.isEmpty ? "unknown" : failure.message
         value = failure.error

@@ -90,6 +90,7 @@ extension HistoryEvent {
 
     private func writePlace(to json: inout FieldWriter) {
         json.write(literal: "}")
+        if hasUsedUpAttempts, begunCount > 0 { json.write(literal: ",\"exhausted\":1") }
         if begunCount > 0 {
             json.write(digitsOf: UInt64(begunCount))
             json.write(literal: ",\"begun\":")
@@ -116,14 +117,15 @@ extension HistoryEvent {
                 let place = marker.details["place"].flatMap(Payload.init(list:))
             else { return nil }
             let numbers = Self.numbers(in: place.data)
-            guard numbers.count == 3 || numbers.count == 4 else { return nil }
+            guard (3...5).contains(numbers.count) else { return nil }
             self.init(
                 position: UInt32(clamping: numbers[0]), kind: kind, key: String(name[1]),
                 value: marker.details["result"].flatMap(Payload.init(list:)),
                 failure: marker.failure.isEmpty ? "" : (try? Temporal.Failure(decoding: marker.failure))?.message ?? "",
                 attempt: UInt32(clamping: numbers[2]), epoch: Epoch(numbers[1]), index: index, timeMilliseconds: time,
                 fireAtMilliseconds: 0, isPending: kind.isMessage)
-            if numbers.count == 4 { begunCount = UInt32(clamping: numbers[3]) }
+            if numbers.count >= 4 { begunCount = UInt32(clamping: numbers[3]) }
+            hasUsedUpAttempts = numbers.count == 5
         case .timerStartedEventAttributes(let timer):
             self.init(.timer, named: timer.timerID, index, time)
             fireAtMilliseconds = time.saturatingSum(timer.startToFireTimeout.milliseconds)

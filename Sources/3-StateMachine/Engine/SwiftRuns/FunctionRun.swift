@@ -8,7 +8,7 @@ extension Execution { package var swift: SwiftPart { SwiftPart(run: self) } }
 
 /// A run that a function inside a node executes. The runtimes of nodes see it as a `WorkflowRun`, which follows from the state and the
 /// events: live, and when a store is read.
-/// - State: `swiftMemory`.
+/// - State: `swiftMemory`, `swiftPauses`.
 package struct SwiftPart: RunPart {
     package let run: Execution
 
@@ -34,6 +34,7 @@ package struct SwiftPart: RunPart {
     func followHistory() {
         guard run.isSwiftWorkflow, run.history.count > 0 else { return }
         for id in 1...run.history.count { if let event = run.history.event(id) { follow(event) } }
+        followPauses()
         run.swiftMemory.effects = []
     }
 
@@ -101,16 +102,19 @@ package struct SwiftPart: RunPart {
         case .workflowExecutionTerminatedEventAttributes(let end): didEnd(.terminated, nil, end.reason, index, time)
         default:
             guard let end = DelegationEnd(event.attributes) else { return }
-            complete(position(of: end), end.value, end.failure, index, time)
+            complete(position(of: end), end.value, end.failure, index, time, hasUsedUpAttempts: end.hasUsedUpAttempts)
         }
     }
 
     /// Ends the wait at this position of the code.
     private func complete(
-        _ position: UInt32?, _ value: Payload?, _ failure: String, _ index: LogIndex, _ milliseconds: Int64
+        _ position: UInt32?, _ value: Payload?, _ failure: String, _ index: LogIndex, _ milliseconds: Int64,
+        hasUsedUpAttempts: Bool = false
     ) {
         guard let position else { return }
-        run.function?.complete(position, value, failure: failure, index: index, timeMilliseconds: milliseconds)
+        run.function?.complete(
+            position, value, failure: failure, hasUsedUpAttempts: hasUsedUpAttempts, index: index,
+            timeMilliseconds: milliseconds)
         run.swiftMemory.effects.append(.completed(run.id, position: position))
     }
 
@@ -127,6 +131,7 @@ package struct SwiftPart: RunPart {
     func add(_ record: HistoryEvent, _ change: borrowing Change) {
         run.history.append(record)
         run.trouble.clear(at: record.position)
+        forgetPause(at: record.position)
         if record.isPending { return wait(for: record, change) }
         if record.kind == .answer { run.updates.answerUpdate(record, change) }
         run.function?.insert(record)
@@ -176,9 +181,17 @@ package struct SwiftPart: RunPart {
         case .timedOut:
             run.close(.timedOut, .workflowExecutionTimedOut(retryState: .retryPolicyNotSet), change)
         case .running, .failed:
+            if change.rules.pausesSteps { run.state.function?.hasUsedUpAttempts = isExhaustion(end.failure) }
             let failure = FunctionFailure(message: end.failure, error: end.result)
             run.chain.end(after: failure.encoded(), 0, change)
         }
+    }
+
+    /// Whether the run's failure is the `StepFailed` of a step that had no attempt left.
+    private func isExhaustion(_ failure: String) -> Bool {
+        run.function?.records.contains {
+            $0.hasUsedUpAttempts && failure.utf8.starts(with: "step \"\($0.key)\"".utf8)
+        } == true
     }
 
     /// A new owner begins a new epoch. It may have other code than the one that did not match.
@@ -226,6 +239,7 @@ extension FunctionState {
         next.stalled = ""
         next.parkedEventCount = 0
         next.keyOrigins = []
+        next.hasUsedUpAttempts = false
         return next
     }
 }

@@ -23,6 +23,12 @@ struct SwiftCommands {
             }
             var record = HistoryEvent(checkpoint, change.context(in: engine.group))
             if engine.rules.resumesSteps { record.begunCount = checkpoint.begunCount }
+            if engine.rules.pausesSteps, let exhaustion = checkpoint.exhaustion, record.kind == .step,
+                !record.failure.isEmpty
+            {
+                if let result = try pause(record, after: exhaustion, in: run, function, &change) { return result }
+                record.hasUsedUpAttempts = true
+            }
             return try self.record(record, in: run, function, &change) == nil ? .recorded : .alreadyRecorded
         case .timerStart(let timer):
             let (run, function) = try owned(timer.run, timer.epoch)

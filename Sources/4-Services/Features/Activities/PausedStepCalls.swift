@@ -20,7 +20,7 @@ package struct PausedStepCalls: FeatureCalls {
     private func getPausedSteps(_ call: any ServiceCall, _ request: GetPausedStepsRequest) {
         let execution = Temporal.WorkflowExecution(workflowID: request.workflowID, runID: request.runUUID)
         workflows.read(execution, in: request.namespaceName, for: call) { run in
-            let steps = run.activities.open.filter(\.isExhausted).map(PausedStep.init)
+            let steps = run.pausedSteps.map(PausedStep.init)
             call.respond(GetPausedStepsResponse(runUUID: run.state.runID, steps: steps))
         }
     }
@@ -106,9 +106,7 @@ extension BatchVariant {
     func answers(to run: Execution, runID: String, named name: String?, by identity: String) -> (
         commands: [ExecutionCommand], problem: String
     ) {
-        let paused = run.activities.open.filter {
-            $0.isExhausted && name?.isExactly($0.attributes.activityType.name) ?? true
-        }
+        let paused = run.pausedSteps.filter { name?.isExactly($0.attributes.activityType.name) ?? true }
         let id = run.request.workflowID
         let commands = paused.filter { evenIfActed || !$0.isSingleAttempt }.map {
             ExecutionCommand.answerStep(

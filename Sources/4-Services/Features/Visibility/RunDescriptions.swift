@@ -42,7 +42,7 @@ extension Execution {
     /// Heartbeat details and failures are left out once they would make the answer too large.
     private var describedActivities: [Temporal.PendingActivityInfo] {
         var left = Validation.payloadByteCountMax
-        return (Array(activities.open) + activities.abandoned).map { activity in
+        return (Array(activities.open) + activities.abandoned + swift.pausedSteps).map { activity in
             var info = activity.info
             left -= info.heartbeatDetails.count + info.lastFailure.count
             if left < 0 { (info.heartbeatDetails, info.lastFailure) = ([], []) }

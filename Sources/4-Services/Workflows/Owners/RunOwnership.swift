@@ -54,6 +54,7 @@ final class RunOwnership {
         runtime.isFrozen = {
             machine.engine.split != nil && machine.engine.cache[$0.index]?.namespace?.isFrozen == true
         }
+        runtime.pausesSteps = { machine.engine.rules.pausesSteps }
         runtime.onMessage = log("a run does not advance")
         runtime.onMisuse = log("a call of a workflow did nothing")
         runtime.parksOverEvents = node.configuration.injectedBugs.contains(.parksOverEvents)
@@ -69,8 +70,8 @@ final class RunOwnership {
             guard machine.engine.rules.readsStore else { return }
             let trouble = reported.map {
                 Trouble(
-                    count: Int32(clamping: $0.failureCount), failureType: $0.errorType, message: $0.message,
-                    step: $0.step
+                    count: Int32(clamping: $0.failureCount), isTimeout: $0.isOverdue, failureType: $0.errorType,
+                    message: $0.message, step: $0.step
                 ).bounded
             }
             let report = ExecutionCommand.ReportTrouble(

@@ -1,0 +1,159 @@
+import RaftoralBase
+import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralModel
+import RaftoralTemporalMessages
+
+// A Swift step that has used up its attempts pauses as an activity does. It has the same state, so the same code lists, explains and
+// answers both. Its owner makes the attempts, and ends the pause after a cancellation, by recording the failure.
+//
+// The history shows nothing until the step has a record. A reset runs the step anew, and continue-as-new drops it. A split and a
+// change of the owner keep the pause.
+extension SwiftPart {
+    package var pausedSteps: [PendingActivity] { run.state.swiftPauses.compactMap(\.step).filter(\.isExhausted) }
+
+    /// An owner has to run the body of a step, although no event says so.
+    var hasRetriedStep: Bool { run.state.swiftPauses.contains { $0.step?.isExhausted == false } }
+
+    var byteCount: Int { run.state.swiftPauses.reduce(0) { $0 + ($1.step?.byteCount ?? 0) } }
+    var deadline: Int64? { run.state.swiftPauses.compactMap(\.deadline).min() }
+
+    func advance(_ change: inout Change) {
+        let due = deadline
+        guard let pause = run.state.swiftPauses.first(where: { $0.deadline == due }) else {
+            invariantBroken("a paused step has the deadline")
+        }
+        end(by: record(of: pause, nil, change), change)
+    }
+
+    func didClose(_: borrowing Change) {
+        guard run.isSwiftWorkflow else { return }
+        run.state.swiftPauses = []
+        run.function?.pauses = [:]
+    }
+
+    /// Gives the runtime's view of the run the pauses of the state.
+    func followPauses() { for pause in run.state.swiftPauses { run.function?.pauses[pause.position] = pause.view } }
+
+    func forgetPause(at position: UInt32) {
+        guard run.function?.pauses.removeValue(forKey: position) != nil else { return }
+        run.state.swiftPauses.removeAll { $0.position == position }
+    }
+
+    fileprivate func pause(at position: UInt32) -> SwiftPause? {
+        run.state.swiftPauses.first { $0.position == position }
+    }
+
+    fileprivate func keep(_ pause: SwiftPause) {
+        forgetPause(at: pause.position)
+        let index = run.state.swiftPauses.firstIndex { $0.position > pause.position }
+        run.state.swiftPauses.insert(pause, at: index ?? run.state.swiftPauses.count)
+        run.function?.pauses[pause.position] = pause.view
+    }
+
+    // MARK: - Answers
+
+    /// Precondition: the step is paused.
+    func take(_ asked: ExecutionCommand.AnswerStep, _ change: borrowing Change) throws(ExecutionRejection) {
+        guard var pause = run.state.swiftPauses.first(where: { $0.step?.id.isExactly(asked.activityID) == true }),
+            let function = run.function
+        else { invariantBroken("the answered step is paused") }
+        switch asked.answer {
+        case .complete:
+            let record = record(of: pause, Payload(list: asked.result) ?? .null, change)
+            do { try change.limits.check(record, of: function, stateByteCount: -record.byteCount) } catch {
+                throw .invalid("the run cannot record this result: \(error)")
+            }
+            end(by: record, change)
+        case .fail: end(by: record(of: pause, nil, change), change)
+        case .retry, .unspecified, .unrecognized:
+            pause.step?.endPause()
+            keep(pause)
+            run.state.function?.parkedEventCount = 0
+            run.swiftMemory.effects.append(.completed(run.id, position: pause.position))
+        }
+    }
+
+    /// - Parameter result: nil for the failure of the last attempt.
+    private func record(of pause: SwiftPause, _ result: Payload?, _ change: borrowing Change) -> HistoryEvent {
+        let step = pause.view
+        var record = HistoryEvent(
+            position: pause.position, kind: .step, key: step.name, value: result,
+            failure: result == nil ? step.failure : "", attempt: step.attemptCount,
+            epoch: run.state.function?.epoch ?? 0, index: change.index, timeMilliseconds: change.now,
+            fireAtMilliseconds: 0, isPending: false)
+        if result == nil { record.begunCount = pause.begunCount }
+        return record
+    }
+
+    private func end(by record: HistoryEvent, _ change: borrowing Change) {
+        add(record, change)
+        // The run may be parked.
+        run.swiftMemory.effects.append(.completed(run.id, position: record.position))
+    }
+}
+
+extension SwiftCommands {
+    /// Returns nil if the step does not pause, so that its failure has to be recorded.
+    func pause(
+        _ record: HistoryEvent, after exhaustion: StepExhaustion, in run: Execution, _ function: WorkflowRun,
+        _ change: inout Change
+    ) throws(CommandRejection) -> CommandResult? {
+        if try function.known(record) != nil { return .alreadyRecorded }
+        let former = run.swift.pause(at: record.position)?.step
+        if let former, former.isExhausted || former.formerAttemptCount != exhaustion.formerAttemptCount {
+            return .alreadyRecorded
+        }
+        var step = PendingActivity(record, exhaustion, deadline: former?.closeDeadlineMilliseconds)
+        guard run.activities.pausesWhenExhausted(step, change) else { return nil }
+        try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))
+        step.pause = ActivityPause(exhaustedAt: change.now, id: change.index.rawValue)
+        engine.update(run, &change) { run, _ in
+            run.swift.keep(SwiftPause(position: record.position, begunCount: record.begunCount, step: step))
+            run.trouble.clear(at: record.position)
+            run.swiftMemory.effects.append(.waiting(run.id))
+        }
+        return .recorded
+    }
+}
+
+extension SwiftPause {
+    /// The owner keeps the deadline of a step that it is retrying.
+    fileprivate var deadline: Int64? {
+        guard let step, step.isExhausted, step.closeDeadlineMilliseconds != 0 else { return nil }
+        return step.closeDeadlineMilliseconds
+    }
+
+    fileprivate var view: StepPause {
+        let step = step ?? PendingActivity(attributes: .init())
+        return StepPause(
+            name: step.attributes.activityType.name,
+            attemptCount: UInt32(clamping: step.isExhausted ? step.attempt : step.formerAttemptCount),
+            failure: Temporal.Failure(reading: step.lastFailure)?.message ?? "unknown",
+            deadlineMilliseconds: step.closeDeadlineMilliseconds, isRetried: !step.isExhausted)
+    }
+}
+
+extension PendingActivity {
+    /// - Parameter deadline: of an earlier pause of the step; 0 if that had none.
+    fileprivate init(_ record: HistoryEvent, _ exhaustion: StepExhaustion, deadline: Int64?) {
+        let now = record.timeMilliseconds
+        var remaining = Int64(clamping: min(exhaustion.remainingMilliseconds, 1 << 48))
+        if let deadline, deadline != 0 { remaining = max(1, deadline.saturatingSum(-now)) }
+        let errorType = exhaustion.errorType.shortened(to: Trouble.nameByteCountMax)
+        let failure = Temporal.Failure(
+            message: record.failure, source: "Swift",
+            failureInfo: exhaustion.isTimeout
+                ? .timeoutFailureInfo(.init(timeoutType: .startToClose))
+                : .applicationFailureInfo(.init(type: errorType)))
+        let policy = Temporal.RetryPolicy(
+            maximumAttempts: exhaustion.isSingleAttempt ? 1 : 0,
+            nonRetryableErrorTypes: OnMaxAttempts(rawValue: exhaustion.onMaxAttempts).map { [$0.errorType] } ?? [])
+        self.init(
+            attributes: .init(
+                activityID: "\(record.position)/\(record.key)", activityType: .init(name: record.key),
+                taskQueue: .init(name: Execution.functionQueue), scheduleToCloseTimeout: .init(limit: remaining),
+                retryPolicy: policy),
+            attempt: Int32(clamping: record.attempt), scheduledMilliseconds: now, lastFailure: failure.encoded())
+    }
+}

@@ -1,0 +1,20 @@
+/// What the owner of a run knows of a step that has used up its attempts and has paused.
+package struct StepPause: Equatable, Sendable {
+    package let name: String
+    /// The attempts that it has made, across all its pauses.
+    package let attemptCount: UInt32
+    /// The error of the last one.
+    package let failure: String
+    /// When the step's overall deadline ends it; 0: never.
+    package let deadlineMilliseconds: Int64
+    /// An operator has given it its attempts again.
+    package let isRetried: Bool
+
+    package init(name: String, attemptCount: UInt32, failure: String, deadlineMilliseconds: Int64, isRetried: Bool) {
+        self.name = name
+        self.attemptCount = attemptCount
+        self.failure = failure
+        self.deadlineMilliseconds = deadlineMilliseconds
+        self.isRetried = isRetried
+    }
+}

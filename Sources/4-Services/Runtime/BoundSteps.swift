@@ -1,0 +1,131 @@
+import RaftoralBase
+
+/// What a compensation knows of the step that it undoes.
+public struct BoundStep<Output: Sendable>: Sendable {
+    /// The step's idempotency key: the description of its `StepToken`.
+    public let key: String
+    /// Nil if the step has failed, timed out or was cancelled. It may have acted all the same, so look for its effect by `key`.
+    public let result: Output?
+}
+
+/// The compensation of a bound step. Each saga around the step has it, and the first one that fails runs it.
+final class Compensation: Sendable {
+    private let body: Guarded<(@Sendable () async throws -> Void)?>
+
+    init(_ body: @escaping @Sendable () async throws -> Void) { self.body = Guarded(body) }
+
+    func runOnce() async throws { try await body.exchange(nil)?() }
+}
+
+/// A value that the tasks of a run share.
+private final class Guarded<Value: Sendable>: Sendable {
+    private let lock = Lock()
+    nonisolated(unsafe) private var value: Value
+
+    init(_ value: Value) { self.value = value }
+
+    @discardableResult
+    func exchange(_ new: Value) -> Value {
+        lock.withLock {
+            defer { value = new }
+            return value
+        }
+    }
+}
+
+extension WorkflowSaga {
+    /// 10 attempts within about 5 minutes.
+    private static let undoRetry = RetryPolicy(
+        attemptCountMax: 10, initialBackoff: .seconds(1), backoffMax: .seconds(100))
+
+    /// Runs a step as `WorkflowContext.step` does, and binds it to its compensation.
+    ///
+    /// ```swift
+    /// let receipt = try await saga.step("charge") { key in
+    ///     try await bank.charge(cents, key: key)
+    /// } undo: { charge, key in
+    ///     try await bank.refund(chargeWithKey: charge.key, key: key)
+    /// }
+    /// ```
+    ///
+    /// When this saga or one around it fails, `undo` runs as the step `undo NAME`, whether this step has succeeded, failed, timed out
+    /// or was cancelled. It never overtakes `body`: a timeout or a cancelled task cancels the body, and the call waits for its end.
+    ///
+    /// The step and its compensation pause when their attempts are used up, unless their policy or the workflow chooses to fail.
+    ///
+    /// - Parameters:
+    ///   - name: the step's name in the history.
+    ///   - timeout: for each attempt of the step and of its compensation. Nil: there is none.
+    ///   - retry: the policy of the step.
+    ///   - undoRetry: the policy of the compensation. Nil: 10 attempts within about 5 minutes.
+    ///   - executor: where both bodies run.
+    ///   - body: gets the step's token.
+    ///   - undo: gets the step's key and result, and a token of its own.
+    @discardableResult
+    @concurrent
+    public func step<Output: Codable & Sendable>(
+        _ name: String, timeout: Duration? = nil, retry: RetryPolicy = .default, undoRetry: RetryPolicy? = nil,
+        on executor: StepExecutor? = nil, _ body: @escaping @Sendable (StepToken) async throws -> Output,
+        undo: @escaping @Sendable (BoundStep<Output>, StepToken) async throws -> Void
+    ) async throws -> Output {
+        try await bind(name, timeout, retry, undoRetry, executor, { try JSON.encode(try await body($0)) }, undo)
+    }
+
+    /// As `step(_:timeout:retry:undoRetry:on:_:undo:)`, for bodies without a result.
+    @concurrent
+    public func step(
+        _ name: String, timeout: Duration? = nil, retry: RetryPolicy = .default, undoRetry: RetryPolicy? = nil,
+        on executor: StepExecutor? = nil, _ body: @escaping @Sendable (StepToken) async throws -> Void,
+        undo: @escaping @Sendable (BoundStep<Void>, StepToken) async throws -> Void
+    ) async throws {
+        let _: Nothing = try await bind(name, timeout, retry, undoRetry, executor, Self.withNullResult(body)) {
+            step, token in
+            try await undo(BoundStep(key: step.key, result: step.result.map { _ in () }), token)
+        }
+    }
+
+    private static func withNullResult(_ body: @escaping @Sendable (StepToken) async throws -> Void)
+        -> @Sendable (StepToken) async throws -> Payload
+    {
+        {
+            try await body($0)
+            return .null
+        }
+    }
+
+    private func bind<Output: Codable & Sendable>(
+        _ name: String, _ timeout: Duration?, _ retry: RetryPolicy, _ undoRetry: RetryPolicy?,
+        _ executor: StepExecutor?, _ body: @escaping @Sendable (StepToken) async throws -> Payload,
+        _ undo: @escaping @Sendable (BoundStep<Output>, StepToken) async throws -> Void
+    ) async throws -> Output {
+        let result = Guarded<Output?>(nil)
+        let output: Output = try await context.boundStep(name, timeout, retry, executor, body) { [self] key in
+            register(
+                Compensation { [context] in
+                    let step = BoundStep(key: key, result: result.exchange(nil))
+                    let _: Nothing = try await context.boundStep(
+                        "undo \(name)", timeout, undoRetry ?? Self.undoRetry, executor,
+                        Self.withNullResult { try await undo(step, $0) }, bind: nil)
+                })
+        }
+        result.exchange(output)
+        return output
+    }
+}
+
+extension WorkflowContext {
+    /// Runs a bound step or its compensation.
+    @concurrent
+    fileprivate func boundStep<Output: Codable & Sendable>(
+        _ name: String, _ timeout: Duration?, _ retry: RetryPolicy, _ executor: StepExecutor?,
+        _ body: @escaping @Sendable (StepToken) async throws -> Payload, bind: (@Sendable (String) -> Void)?
+    ) async throws -> Output {
+        let target = executor ?? bodyExecutor
+        return try await recorded(.step, name, bind: bind) { execution, position in
+            try await execution.attempts(of: name, retry, at: position, isBound: true) { token in
+                guard let timeout else { return try await execution.performTraced(body, token, of: name, on: target) }
+                return try await execution.perform(body, token, of: name, on: target, within: timeout, awaitsBody: true)
+            }
+        }
+    }
+}

@@ -11,6 +11,8 @@ struct Greeting: Codable, Sendable {
 }
 
 struct Greet: Workflow {
+    static let onMaxAttempts = OnMaxAttempts.pause
+
     func run(_ visitor: Visitor, _ context: Context<Self>) async throws -> Greeting {
         // Steps are recorded once. Put everything into them that may differ when the code runs again.
         let word: String = try await context.step("translate") {

@@ -11,48 +11,71 @@ enum OrderError: Error, Codable {
     case notApproved
 }
 
-/// Systems of others. The key is the same whenever a step is repeated: they act once.
-struct Shop: Sendable {
-    func reserve(_ items: [String], key: StepToken) async throws {
-        print("  reserved \(items.joined(separator: " and "))")
-    }
-    func release(_ items: [String], key: StepToken) async throws {
-        print("  released \(items.joined(separator: " and "))")
-    }
-    func refund(_ charge: String, key: StepToken) async throws { print("  refunded \(charge)") }
+struct Parcel: Codable, Sendable {
+    var number: Int
+    var item: String
+}
 
-    func charge(_ cents: Int, key: StepToken) async throws -> String {
+/// Systems of others. The key is the same whenever a step is repeated: they act once, and undo only what a key has done.
+actor Shop {
+    private var reservations: [String: String] = [:]
+    private var charges: [String: Int] = [:]
+
+    func reserve(_ items: [String], key: StepToken) throws {
+        let list = items.joined(separator: " and ")
+        if reservations.updateValue(list, forKey: key.description) == nil { print("  reserved \(list)") }
+    }
+
+    func release(_ reservationKey: String) throws {
+        if let list = reservations.removeValue(forKey: reservationKey) { print("  released \(list)") }
+    }
+
+    func charge(_ cents: Int, key: StepToken) throws {
         guard cents < 100_000 else { throw OrderError.cardDeclined }
-        print("  charged \(cents) cents")
-        return "charge of \(cents) cents"
+        if charges.updateValue(cents, forKey: key.description) == nil { print("  charged \(cents) cents") }
+    }
+
+    func refund(_ chargeKey: String) throws {
+        if let cents = charges.removeValue(forKey: chargeKey) { print("  refunded \(cents) cents") }
     }
 }
 
 struct BuyOrder: Workflow {
     typealias Failure = OrderError
+    static let onMaxAttempts = OnMaxAttempts.pause
     static let approval = Signal<Bool>("approval")
     let shop: Shop
 
     func run(_ order: Order, _ context: Context<Self>) async throws -> [String] {
         // When something throws, or somebody cancels the order: undone backwards.
-        try await context.saga { undo in
-            try await context.step("reserve") { try await shop.reserve(order.items, key: $0) }
-            undo("release") { try await shop.release(order.items, key: $0) }
-            let charge = try await context.step("charge") { try await shop.charge(order.cents, key: $0) }
-            undo("refund") { try await shop.refund(charge, key: $0) }
+        try await context.saga { saga in
+            try await saga.step("reserve") { key in
+                try await shop.reserve(order.items, key: key)
+            } undo: { reservation, _ in
+                try await shop.release(reservation.key)
+            }
+            try await saga.step("charge") { key in
+                try await shop.charge(order.cents, key: key)
+            } undo: { charge, _ in
+                try await shop.refund(charge.key)
+            }
 
             // A day, through restarts and the loss of nodes.
             guard try await context.next(Self.approval, within: .seconds(86_400)) == true else {
                 throw OrderError.notApproved
             }
-            return try await context.children(Shipment.self, order.items) { "order \(order.number), \($0)" }
+            // Each child needs an id of its own, also if the order has an item twice.
+            let parcels = order.items.enumerated().map { Parcel(number: $0.offset + 1, item: $0.element) }
+            return try await context.children(Shipment.self, parcels) { "order \(order.number), parcel \($0.number)" }
         }
     }
 }
 
 struct Shipment: Workflow {
-    func run(_ item: String, _ context: Context<Self>) async throws -> String {
-        try await context.step("ship") { "parcel with \(item)" }
+    static let onMaxAttempts = OnMaxAttempts.pause
+
+    func run(_ parcel: Parcel, _ context: Context<Self>) async throws -> String {
+        try await context.step("ship") { "parcel with \(parcel.item)" }
     }
 }
 
@@ -66,7 +89,7 @@ struct Orders {
 
     static func order(at node: RunningNode) async throws {
         print("An order that is approved:")
-        let approved = try await node.start(BuyOrder.self, Order(number: 1, cents: 500, items: ["tea", "pot"]))
+        let approved = try await node.start(BuyOrder.self, Order(number: 1, cents: 500, items: ["tea", "tea"]))
         try await approved.send(BuyOrder.approval, true)
         print("  \(try await approved.result())")
 

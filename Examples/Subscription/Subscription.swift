@@ -18,6 +18,7 @@ struct Plan: Codable, Sendable {
 /// Bills every month until somebody cancels it.
 struct Subscription: Workflow {
     typealias Progress = Plan
+    static let onMaxAttempts = OnMaxAttempts.pause
     static let price = Signal<Int>("price")
     /// The key is the same whenever the step is repeated.
     let charge: @Sendable (Plan, _ key: StepToken) async throws -> Void

@@ -38,7 +38,7 @@ def test_orders(program, tmp_path):
     assert done.returncode == 0, done.stderr
     approved, expensive, cancelled = re.split(r"One that is .*:\n", done.stdout)
     assert approved.endswith(
-        "  reserved tea and pot\n  charged 500 cents\n  [\"parcel with tea\", \"parcel with pot\"]\n"), done.stdout
+        "  reserved tea and tea\n  charged 500 cents\n  [\"parcel with tea\", \"parcel with tea\"]\n"), done.stdout
     assert expensive == "  reserved tea house\n  released tea house\n  the card is declined\n"
     # It may have come to the charge or not.
     assert cancelled.count("charged") == cancelled.count("refunded") and cancelled.count("reserved") == cancelled.count("released")

@@ -43,6 +43,8 @@ package final class RunCache {
         /// It was used since eviction last passed it.
         fileprivate var isUsed = true
         fileprivate var isQueued = false
+        /// It was stored while all its steps waited for an operator, and has not changed since.
+        fileprivate var isDormant = false
         /// The number of the last batch that has it.
         fileprivate var batch: UInt64 = 0
         fileprivate var byteCount = 0
@@ -57,6 +59,7 @@ package final class RunCache {
     private var changed: [Execution] = []
     /// The runs of the batch that is being written.
     private var written: [Execution] = []
+    private var dormantCount = 0
     private var takenBatch: UInt64 = 0
     private var durableBatch: UInt64 = 0
     /// `durableBatch` when the fetch began that is under way. Its result may lack later batches, so their runs stay.
@@ -74,6 +77,8 @@ package final class RunCache {
     /// Runs that eviction passes in one turn.
     private static let passedCountMax = 2_048
     private static let smallCount = 1_024
+    /// An outage may pause any number of steps, for hours. Their runs get 1 of so many places, even if the cache has room.
+    private static let placesPerDormantRun = 64
 
     package var count: Int { byIndex.count }
     package var changedCount: Int { changed.count }
@@ -142,6 +147,7 @@ package final class RunCache {
     }
 
     func didChange(_ run: Execution) {
+        mark(run, isDormant: false)
         if run.cached.isChanged {
             changedByteCount -= min(run.cached.byteCount, 1 << 20)
             pinnedByteCount -= run.cached.byteCount
@@ -158,6 +164,12 @@ package final class RunCache {
         let measured = run.memoryByteCount
         byteCount += measured - run.cached.byteCount
         run.cached.byteCount = measured
+    }
+
+    private func mark(_ run: Execution, isDormant: Bool) {
+        guard run.cached.isDormant != isDormant else { return }
+        run.cached.isDormant = isDormant
+        dormantCount += isDormant ? 1 : -1
     }
 
     private func enqueue(_ run: Execution) {
@@ -181,7 +193,10 @@ package final class RunCache {
     /// Returns the runs of the batch.
     func didStore() -> [Execution] {
         defer { (written, durableBatch) = ([], takenBatch) }
-        for run in written { enqueue(run) }
+        for run in written {
+            enqueue(run)
+            mark(run, isDormant: !run.cached.isChanged && run.activities.areAllExhausted)
+        }
         return written
     }
 
@@ -196,9 +211,14 @@ package final class RunCache {
         if absent.count > countMax / 8 { absent = [] }
         if count >= Self.smallCount { reserve(runCount: min(countMax, byteCountMax / Execution.memoryByteCountMin)) }
         for _ in 0..<min(queue.count, Self.passedCountMax) {
-            guard byteCount > byteCountMax || count > countMax, let run = queue.popFirst() else { return }
+            let isFull = byteCount > byteCountMax || count > countMax
+            guard isFull || dormantCount > countMax / Self.placesPerDormantRun, let run = queue.popFirst() else {
+                return
+            }
             if run.cached.isChanged || run.cached.batch > durableBatch {
                 run.cached.isQueued = false
+            } else if !isFull, !run.cached.isDormant {
+                queue.append(run)
             } else if run.cached.isUsed || run.cached.batch > fetchedBatch ?? .max || !release(run) {
                 run.cached.isUsed = false
                 queue.append(run)
@@ -217,6 +237,7 @@ package final class RunCache {
     }
 
     private func remove(_ run: Execution) {
+        mark(run, isDormant: false)
         byIndex[run.id.index] = nil
         unname(run, .runID(UTF8Key(run.state.runID)))
         unname(run, run.newestName)

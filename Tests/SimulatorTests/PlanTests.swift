@@ -59,6 +59,26 @@ final class PlanTests: XCTestCase {
         }
     }
 
+    func testPausedSwiftStepsOutlastASplitAndARestore() throws {
+        let plan = """
+            nodes 1 shards 1 archive false
+            1 0 startSwift a refuse outage
+            2 0 startSwift b refuse outage
+            3 0 startSwift c refuse outage
+            4 1000 split whole toTheEnd plain
+            5 4000 answerSteps a completing
+            6 4000 answerSteps b failing
+            7 4500 backUp
+            8 6000 restore plain
+            9 9000 cancel c newest
+            """
+        XCTAssertNil(try run(plan, seed: 1).violation)
+        var options = SimulationOptions(seed: 1)
+        options.plan = try Plan("nodes 1 shards 1 archive false\n1 0 startSwift a refuse outage")
+        options.nodeBugs = .failsPausingSteps
+        XCTAssertEqual(simulate(options).violation?.invariant, Rule.outagesPause.description)
+    }
+
     func testAnUpdateThatNamesItsRunFollowsAReset() throws {
         let plan = """
             nodes 1 shards 1 archive false

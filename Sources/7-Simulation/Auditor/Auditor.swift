@@ -33,6 +33,8 @@ package final class Auditor {
     private(set) var restartedIDs: Set<String> = []
     /// The pauses that an operator has answered by a retry, by activity id.
     private(set) var retriedPauses: [String: Set<UInt64>] = [:]
+    /// Workflow ids whose Swift steps an operator has answered by a failure.
+    private(set) var failedStepIDs: Set<String> = []
     /// How the workflow ids of the schedules begin whose policies allow no overlaps, and of those that terminate runs.
     package var exclusiveSchedules: [String] = []
     package var terminatingSchedules: [String] = []
@@ -105,6 +107,7 @@ package final class Auditor {
 
     package func willRevive(_ workflowID: String) { willDeleteUnread(workflowID) }
     package func willRetry(_ activityID: String, pause: UInt64) { retriedPauses[activityID, default: []].insert(pause) }
+    package func willFailStep(of workflowID: String) { failedStepIDs.insert(workflowID) }
     package func willRestartActivities(of workflowID: String) { restartedIDs.insert(workflowID) }
 
     /// A restore or a promotion has lost the last moments of the cluster. What happened in them may happen again.

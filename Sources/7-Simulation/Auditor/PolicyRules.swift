@@ -6,6 +6,7 @@ extension Auditor {
     func checkPolicies(_ evidence: Evidence) {
         for run in evidence.runs where !revivedIDs.contains(run.workflowID) {
             checkEnd(of: run, evidence)
+            if run.type == Self.pausingType, !failedStepIDs.contains(run.workflowID) { checkSwiftPauses(of: run) }
             for step in run.steps {
                 guard let end = step.end, !run.isInherited(end),
                     let (rule, problem) = problem(with: end, of: step, in: run, evidence)
@@ -57,6 +58,18 @@ extension Auditor {
         }
     }
 
+    /// Without an answer, only a cancellation fails a step, and nothing fails a compensation.
+    private func checkSwiftPauses(of run: Run) {
+        var isCancelled = false
+        for event in run.events {
+            if event.eventType == .workflowExecutionCancelRequested { isCancelled = true }
+            guard case .markerRecordedEventAttributes(let marker) = event.attributes, !marker.failure.isEmpty,
+                !isCancelled || marker.markerName.hasPrefix("step/undo ")
+            else { continue }
+            report(.outagesPause, "event \(event.eventID) of \(run.name) ends a Swift step that should have paused")
+        }
+    }
+
     private func checkEnd(of run: Run, _ evidence: Evidence) {
         guard let end = run.end, !run.isOfSwift else { return }
         let timeout = run.start.workflowRunTimeout.inMilliseconds
@@ -97,6 +110,8 @@ extension Temporal.Duration? {
 extension Auditor {
     /// The identity of whoever answers paused steps.
     package static let answerer = "on call"
+    /// All steps of this Swift workflow pause. After them it waits for a signal.
+    package static let pausingType = "fragile"
 }
 
 extension Temporal.HistoryEvent {

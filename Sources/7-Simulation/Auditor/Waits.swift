@@ -91,6 +91,9 @@ extension Auditor {
     private func waits(ofSwift run: Run) -> [Wait] {
         guard run.type != Self.stallingType else { return [] }
         let timers = run.steps.filter { $0.end == nil }.map { Wait(run, for: "the end of event \($0.begin.eventID)") }
+        if run.type == Self.pausingType, !run.events.contains(where: \.isWaitForSignal) {
+            return [Wait(run, for: "its paused steps")]
+        }
         return timers + (run.isAskedToCancel ? [Wait(run, for: "its cancellation")] : [])
     }
 
@@ -134,5 +137,12 @@ extension Temporal.HistoryEvent {
         case .timerCanceled: false
         default: isOfWorkflowTask || endedEventID != nil
         }
+    }
+}
+
+extension Temporal.HistoryEvent {
+    fileprivate var isWaitForSignal: Bool {
+        guard case .markerRecordedEventAttributes(let marker) = attributes else { return false }
+        return marker.markerName.hasPrefix("signal/")
     }
 }

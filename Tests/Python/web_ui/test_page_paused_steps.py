@@ -203,3 +203,17 @@ def test_a_step_that_workers_cannot_begin_leads_to_its_queue(tab, player):
     assert not offers(tab, "Retry now")
     open_run(tab, player)
     tab.shows("Workers cannot begin step Pack", "See queue", within=tab.main.locator(".notice"))
+
+
+def test_a_paused_swift_step_is_answered_by_clicks(tab, player):
+    player.call("UpdateNamespace", update_info={"data": {"raftoral.on_max_attempts": "pause"}})
+    order = json.dumps({"orderID": "7", "items": ["tea"], "amountCents": 1, "failPayment": True}).encode()
+    player.call(
+        "StartWorkflowExecution", workflow_id=player.name, workflow_type={"name": "process_order"}, request_id="start",
+        task_queue={"name": "raftoral/functions"}, input={"payloads": [{"metadata": {"encoding": b"json/plain"}, "data": order}]})
+    open_run(tab, player)
+    tab.shows("charge_payment", "PaymentDeclined", "3 attempts", within=tab.main.locator(".paused"))
+    assert not offers(tab, "Change options") and not offers(tab, "Unpause")
+    tab.begin("Complete…", result='"by hand"')
+    tab.confirm()
+    tab.shows("Completed", within=tab.main.locator(".heading"))

@@ -130,3 +130,22 @@ def test_a_move_keeps_the_pause(shop, processes):
     new.run("step", "retry", "single", "--pause", step["pauseID"])
     assert " 3 of 4 " in table(new, "workflow", "describe", "retried")
     assert new["single"].activity_task().attempt == 2
+
+
+def test_the_same_commands_answer_swift_steps(shop):
+    def start(name):
+        order = {"orderID": name, "items": ["tea"], "amountCents": 1, "failPayment": True}
+        assert shop.processes.run("workflow", "start", "--type", "process_order", "--id", name, "--input", json.dumps(order), *shop.flags[:4])[0] == 0
+
+    shop.processes.run("namespace", "update", shop.namespace, "--on-max-attempts", "pause", *shop.flags[:2])
+    start("done")
+    start("given-up")
+    wait_for("both pauses", lambda: len(paused(shop)) == 2)
+    [job] = re.findall(r"^\s*raftoral (batch start .*)$", table(shop, "status"), re.MULTILINE)
+    assert shop.processes.run(*shlex.split(job), "--yes", "--wait")[0] == 0
+    wait_for("the next pauses", lambda: [step["attemptCount"] for step in paused(shop).values()] == [6, 6])
+    assert "raftoral step retry" in table(shop, "workflow", "describe", "done")
+    shop.run("step", "complete", "done", "--result", '"by hand"')
+    assert "by hand" in table(shop, "workflow", "result", "done")
+    shop.run("step", "fail", "given-up", "--step", "charge_payment")
+    wait_for("the compensation", lambda: "its items are released" in table(shop, "workflow", "describe", "given-up"))

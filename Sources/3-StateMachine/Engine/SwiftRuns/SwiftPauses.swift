@@ -69,8 +69,7 @@ extension SwiftPart {
         case .retry, .unspecified, .unrecognized:
             pause.step?.endPause()
             keep(pause)
-            run.state.function?.parkedEventCount = 0
-            run.swiftMemory.effects.append(.completed(run.id, position: pause.position))
+            wake(at: pause.position)
         }
     }
 
@@ -88,8 +87,13 @@ extension SwiftPart {
 
     private func end(by record: HistoryEvent, _ change: borrowing Change) {
         add(record, change)
-        // The run may be parked.
-        run.swiftMemory.effects.append(.completed(run.id, position: record.position))
+        wake(at: record.position)
+    }
+
+    /// The run needs its owner again, which may have parked it.
+    private func wake(at position: UInt32) {
+        run.state.function?.parkedEventCount = 0
+        run.swiftMemory.effects.append(.completed(run.id, position: position))
     }
 }
 

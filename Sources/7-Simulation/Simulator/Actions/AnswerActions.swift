@@ -16,6 +16,11 @@ extension Action {
             guard step[1] == "retrying" else {
                 let completes = step[1] == "completing"
                 request.answer = completes ? "complete" : "fail"
+                if SwiftCode.hasStep(first.activityID) {
+                    if !completes { clients.auditor.willFailStep(of: id) }
+                    await clients.write(request, step)
+                    return
+                }
                 request.result =
                     completes
                     ? StepResult(metadata: ["encoding": Array("binary/plain".utf8)], data: Array(step.tag.utf8)) : nil

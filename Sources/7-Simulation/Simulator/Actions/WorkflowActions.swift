@@ -26,11 +26,15 @@ extension Action {
             clients.outside.hear(of: runID ?? "", of: request.workflowID)
         },
         client(
-            "startSwift", .swift, weight: 10, [.id, conflict, .word(["plain", "plain", "plain", "plain", "stalling"])]
+            "startSwift", .swift, weight: 10,
+            [
+                .id, conflict,
+                .word(["plain", "plain", "plain", "plain", "stalling"] + repeatElement("outage", count: 5)),
+            ]
         ) { clients, step in
             let request = StartWorkflowRequest(
                 workflowID: clients.workflowID(step),
-                type: step[2] == "stalling" ? Auditor.stallingType : SwiftCode.type,
+                type: SwiftCode.workflowType(for: step[2]),
                 input: .init(data: Array("\"\(step.tag) \"".utf8)),
                 requestID: step.tag,
                 options: .init(idConflict: step[1] == "terminateExisting" ? .terminateExisting : .fail))

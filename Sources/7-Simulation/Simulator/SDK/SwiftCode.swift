@@ -10,12 +10,41 @@ enum SwiftCode {
         init(from decoder: any Decoder) throws { throw Unreadable() }
     }
 
+    private struct Outage: Error {}
+
+    static func workflowType(for word: String) -> String {
+        word == "stalling" ? Auditor.stallingType : word == "outage" ? Auditor.pausingType : type
+    }
+
+    /// The id of a Swift step begins with its position.
+    static func hasStep(_ id: String) -> Bool { id.prefix { $0 != "/" }.allSatisfy(\.isNumber) }
+
+    private static func failTwice(_ token: StepToken) throws { if token.attempt <= 2 { throw Outage() } }
+
     static func register(in registry: inout WorkflowRegistry) {
         // Its step fails twice, and then returns a value that the code cannot read back.
         registry.register(Auditor.stallingType) { (context, _: String) in
             try await context.step("write", retry: .init(attemptCountMax: .max)) { token -> Unreadable in
                 guard token.attempt > 2 else { throw Unreadable() }
                 return Unreadable()
+            }
+        }
+        // Each step and compensation pauses, unless an answer ends it earlier.
+        registry.register(Auditor.pausingType) { (context, _: String) in
+            try await context.saga { saga in
+                try await withThrowingTaskGroup(of: Void.self) { group in
+                    for (name, retry) in [("frail", RetryPolicy(attemptCountMax: 2)), ("brittle", .none)] {
+                        group.addTask {
+                            try await saga.step(name, retry: retry, undoRetry: .init(attemptCountMax: 2)) {
+                                try failTwice($0)
+                            } undo: {
+                                try failTwice($1)
+                            }
+                        }
+                    }
+                    for try await _ in group {}
+                }
+                return try await context.next(WorkflowSignal<Int>("never"))
             }
         }
         registry.register(type) { (context, _: String) in

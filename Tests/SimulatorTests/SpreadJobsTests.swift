@@ -337,10 +337,10 @@ final class SpreadJobsTests: ClusterOfShards {
             var code: GRPCCode?
             let call = LocalCall<ResetRelativeResponse> { if case .failure(let status) = $0 { code = status.code } }
             machines[0].loop.deliver {
-                RepairSession(workflows: workflows, namespace: name, call: call).inquire { planner, _ in
+                RepairSession(workflows: workflows, namespace: name, call: call).inquire { planner in
                     for round in 0..<RepairSession.inquiryRoundCountMax + excess {
                         let question = ExamineRelativeRequest(namespace: name, workflowID: other, run: "\(round)")
-                        guard planner.relatives.answer(to: question) != nil else { break }
+                        guard planner.family.ask(question) != nil else { break }
                     }
                 } completion: {
                     code = .ok

@@ -79,6 +79,10 @@ static const uint8_t file_dialog_js[] = {
 #embed "files/dialog.js"
 };
 
+static const uint8_t file_dismissals_js[] = {
+#embed "files/dismissals.js"
+};
+
 static const uint8_t file_dom_js[] = {
 #embed "files/dom.js"
 };
@@ -267,6 +271,7 @@ static const raftoral_page_file files[] = {
     {"deployment-dialogs.js", file_deployment_dialogs_js, sizeof file_deployment_dialogs_js},
     {"deployments.js", file_deployments_js, sizeof file_deployments_js},
     {"dialog.js", file_dialog_js, sizeof file_dialog_js},
+    {"dismissals.js", file_dismissals_js, sizeof file_dismissals_js},
     {"dom.js", file_dom_js, sizeof file_dom_js},
     {"endpoints.js", file_endpoints_js, sizeof file_endpoints_js},
     {"events.js", file_events_js, sizeof file_events_js},

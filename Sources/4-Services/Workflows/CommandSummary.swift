@@ -96,6 +96,7 @@ package struct CommandSummary {
         case .settleWaits, .closeGroup, .doubtAttempts, .endDoubting: break
         case .decideAttempt(let command): concerns(command.activityID)
         case .answerStep(let command): concerns(command.execution?.workflowID)
+        case .dismissFailure(let command): concerns(command.execution?.workflowID)
         case .forgetUpdate(let command): concerns(command.workflowID)
         case .runOptions(let command): concerns(command.request.workflowExecution?.workflowID)
         case .resetStickyQueue(let command): concerns(command.execution?.workflowID)

@@ -6,6 +6,8 @@ import RaftoralMessages
 package struct StatusCommand: ClientCommand {
     /// The silent nodes that `raftoral status` asks itself before it reports a lost majority.
     private static let secondOpinionCountMax = 5
+    /// The newest runs of a group on which `raftoral status` asks for advice.
+    private static let advisedRunCountMax: UInt32 = 10
     package static let info = CommandInfo(
         name: "status",
         summary: "Show the health of the cluster, and which workflows are stuck or have failed.",
@@ -24,7 +26,7 @@ package struct StatusCommand: ClientCommand {
         if options.output == .json {
             Console.json(StatusView(overview))
         } else {
-            show(overview, timeOfDay: client.environment.clock.wallMilliseconds)
+            show(overview, await advice(on: overview, client), timeOfDay: client.environment.clock.wallMilliseconds)
         }
         if overview.health != .well { throw ClientFailure("", overview.health == .down ? .unavailable : .failed) }
     }
@@ -60,7 +62,24 @@ package struct StatusCommand: ClientCommand {
         return first
     }
 
-    private func show(_ overview: GetOverviewResponse, timeOfDay: Int64) {
+    /// The node's advice on the groups that a repair might help. A group has none if the node cannot tell now.
+    private func advice(on overview: GetOverviewResponse, _ client: ClusterClient) async -> [[String]: Advice] {
+        var advice: [[String]: Advice] = [:]
+        let groups =
+            overview.failures.map { [$0.namespace, $0.query] }
+            + overview.problems.filter(\.mayNeedRepair).map { [$0.namespace, $0.query] }
+        for group in groups where overview.cluster.health != .down {
+            let request = PlanBatchRepairRequest(
+                namespace: group[0], query: group[1], planCountMax: Self.advisedRunCountMax)
+            do { advice[group] = try await client.call(request).advice } catch {
+                // The other groups would wait as long.
+                if error.exit == .unavailable { break }
+            }
+        }
+        return advice
+    }
+
+    private func show(_ overview: GetOverviewResponse, _ advice: [[String]: Advice], timeOfDay: Int64) {
         let (cluster, now) = (overview.cluster, overview.nowMilliseconds)
         let backup =
             cluster.backupMilliseconds == 0 ? "" : " Last backup \(age(cluster.backupMilliseconds, timeOfDay)) ago."
@@ -80,10 +99,10 @@ package struct StatusCommand: ClientCommand {
         if overview.learnsAboutWorkers {
             Console.show("  • The leader is new, and still learns about workers. Queues without one show within 70 s.")
         }
-        for problem in overview.problems { show(problem, now) }
+        for problem in overview.problems { show(problem, advice[[problem.namespace, problem.query]], now) }
         if overview.omittedProblemCount > 0 { Console.out("\nand \(overview.omittedProblemCount) smaller problems") }
         if !overview.failures.isEmpty { Console.out("\nFailed workflows:") }
-        for group in overview.failures { show(group, now) }
+        for group in overview.failures { show(group, advice[[group.namespace, group.query]], now) }
         if overview.omittedFailureCount > 0 {
             Console.out("\nand \(overview.omittedFailureCount) more groups of failures")
         }
@@ -92,7 +111,7 @@ package struct StatusCommand: ClientCommand {
         Console.out("\(overview.problems.isEmpty && overview.failures.isEmpty ? "" : "\n")Waiting normally: \(counts).")
     }
 
-    private func show(_ problem: WorkflowProblem, _ now: Int64) {
+    private func show(_ problem: WorkflowProblem, _ advice: Advice?, _ now: Int64) {
         let facts = [
             problem.workflowTypes.joined(separator: ", "),
             problem.namespace == defaultNamespace ? "" : "namespace \(problem.namespace)",
@@ -101,11 +120,11 @@ package struct StatusCommand: ClientCommand {
             problem.attempt > 1 ? "attempt \(problem.attempt)" : "",
             problem.buildID.isEmpty ? "" : "began with worker build \(problem.buildID)",
         ]
-        let lines = ["→ \(problem.remedy)"] + problem.commands
+        let lines = ["→ \(problem.remedy)"] + problem.commands(advice)
         showGroup("\(problem.count)", problem.summary, example: problem.workflowID, facts: facts, lines)
     }
 
-    private func show(_ group: FailureGroup, _ now: Int64) {
+    private func show(_ group: FailureGroup, _ advice: Advice?, _ now: Int64) {
         let facts = [
             group.type, group.namespace == defaultNamespace ? "" : "namespace \(group.namespace)",
             "last failure \(age(group.lastMilliseconds, now)) ago",
@@ -113,10 +132,7 @@ package struct StatusCommand: ClientCommand {
         showGroup(
             "\(group.isEstimate ? "~" : "")\(group.count)", group.newest.summary, example: group.newest.workflowID,
             facts: facts,
-            group.messageLines + [
-                "→ Fix the cause, then retry from the failed step. This command shows the plan, and --yes runs it:",
-                group.retryCommand,
-            ] + group.newest.adviceToPause(in: group.namespace))
+            group.messageLines + group.lines(for: advice) + group.newest.adviceToPause(in: group.namespace))
     }
 
     private func showGroup(_ count: String, _ title: String, example: String, facts: [String], _ lines: [String]) {
@@ -152,8 +168,21 @@ extension FailureGroup {
         return lines
     }
 
-    fileprivate var retryCommand: String {
-        "\(shellCommand("batch start repair", in: namespace)) --query \(query.shellQuoted) --reason retry\(typedConnectionFlags())"
+    fileprivate var retryCommand: String { job("repair", reason: "retry") }
+
+    private func job(_ action: String, reason: String) -> String {
+        "\(shellCommand("batch start \(action)", in: namespace)) --query \(query.shellQuoted) --reason \(reason)\(typedConnectionFlags())"
+    }
+
+    fileprivate func lines(for advice: Advice?) -> [String] {
+        let describe = shellCommand(
+            "workflow describe" + typedConnectionFlags(), in: namespace, about: newest.workflowID)
+        guard let advice else { return [describe] }
+        switch advice.action {
+        case "repair": return ["→ \(advice.text). This command shows the plan, and --yes runs it:", retryCommand]
+        case "dismiss": return ["→ \(advice.text):", job("dismiss", reason: "expected")]
+        default: return ["→ \(advice.text). Do that for each run, as its description says:", describe]
+        }
     }
 }
 
@@ -162,15 +191,18 @@ extension RunFailure {
     func adviceToPause(in namespace: String) -> [String] {
         guard hasUsedUpAttempts else { return [] }
         return [
-            "The step has used up its attempts. To let such steps wait instead, choose on_max_attempts=\"pause\" in the app, or run: "
+            "The step has used up its attempts. To let such steps wait instead, choose on_max_attempts=\"pause\" in the app "
+                + "(onMaxAttempts in TypeScript and Swift), or run: "
                 + "raftoral namespace update \(namespace.shellQuoted) --on-max-attempts pause\(typedConnectionFlags())"
         ]
     }
 }
 
 extension WorkflowProblem {
+    fileprivate var mayNeedRepair: Bool { reason == .workflowTaskFails && cause == "non-determinism" && count > 1 }
+
     /// The next steps, for the user to copy.
-    fileprivate var commands: [String] {
+    fileprivate func commands(_ advice: Advice?) -> [String] {
         func command(_ words: String, about id: String? = nil) -> String {
             shellCommand(words + typedConnectionFlags(), in: namespace, about: id)
         }
@@ -184,9 +216,7 @@ extension WorkflowProblem {
         let noun = isOfActivities ? "activity" : isOfOperations ? "operation" : "workflow"
         guard count > 1 else { return workflowID.isEmpty ? [] : [command("\(noun) describe", about: workflowID)] }
         var commands = ["\(noun) list"]
-        if reason == .workflowTaskFails, cause == "non-determinism" {
-            commands.append("batch start repair --reason retry")
-        }
+        if advice?.action == "repair" { commands.append("batch start repair --reason retry") }
         return commands.map { "\(command($0)) --query \(query.shellQuoted)" }
     }
 }

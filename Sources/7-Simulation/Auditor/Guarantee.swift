@@ -62,6 +62,7 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
     package static let timesAreKept = Rule(.noSurprises, "no timer or timeout fires early")
     package static let retriesFollowPolicy = Rule(.noSurprises, "retries and cron runs follow their options")
     package static let jobsActOnTheirRuns = Rule(.noSurprises, "a batch job acts on the runs of its filter")
+    package static let callOffsHold = Rule(.noSurprises, "what was called off runs again only with consent")
     package static let limitsHold = Rule(.noSurprises, "a limit holds")
     package static let pausesHold = Rule(.noSurprises, "what is paused or held gets no tasks")
     package static let controlsActOnAll = Rule(.noSurprises, "a control acts on all its activities")

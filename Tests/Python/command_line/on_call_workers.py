@@ -10,6 +10,7 @@ import sys
 
 from temporalio import activity, workflow
 from temporalio.client import Client
+from temporalio.common import RetryPolicy
 from temporalio.exceptions import ApplicationError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
@@ -25,7 +26,7 @@ async def charge(cents: int) -> str:
 async def record(step: str) -> None:
     """Fails while a file with the name of the step exists."""
     if pathlib.Path(step).exists():
-        raise ApplicationError("the card is declined", type="Declined", non_retryable=True)
+        raise ApplicationError("the card is declined", type="Declined")
     log = pathlib.Path(f"{activity.info().workflow_id}.steps")
     log.touch()
     log.write_text(f"{log.read_text()}{step}\n")
@@ -36,7 +37,7 @@ class Checkout:
     @workflow.run
     async def run(self) -> str:
         for step in ("pack", "pay"):
-            await workflow.execute_activity(record, step, start_to_close_timeout=STEP)
+            await workflow.execute_activity(record, step, start_to_close_timeout=STEP, retry_policy=RetryPolicy(maximum_attempts=1))
         return "paid"
 
 

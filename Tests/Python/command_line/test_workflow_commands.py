@@ -287,4 +287,4 @@ def test_a_copy_of_a_function_checks_a_bounded_number_of_children(shop):
     parent.complete(parent.task())
     parent.terminate()
     refusal = shop("workflow start --like family", code=1)
-    assert "Checking history 500" in refusal and "3 unchecked children" in refusal
+    assert "3 unchecked children" in refusal

@@ -251,6 +251,11 @@ async def sized(ctx, size):
 
 
 @app.function
+async def mended(ctx):
+    await ctx.options(name="pack").step(note if IS_CHANGED else refuse, "pack")
+
+
+@app.function
 async def renamed(ctx):
     await ctx.options(name="new" if IS_CHANGED else "old").step(note, "first")
     return await ctx.receive("end")

@@ -53,7 +53,7 @@ def test_no_consent_repairs_a_refunded_order(site, kind):
 
 def test_no_consent_repairs_a_refunded_order_that_no_longer_replays(site):
     run = fail_and_fix(site, "invalid")
-    assert COMPENSATED in site.command("workflow", "reset", run.id, "--to", "first-task", "--dry-run")
+    assert COMPENSATED in refusal(site, "workflow", "reset", run.id, "--to", "first-task", "--yes")
     site.command("workflow", "reset", run.id, "--to", "last-task", "--yes")
     wait_for("the stall", lambda: "no longer replays" in site.command("workflow", "describe", run.id))
     assert COMPENSATED in refusal(site, "workflow", "repair", run.id, "--allow-repeats", "--yes")
@@ -130,7 +130,7 @@ def test_a_copy_of_a_continued_saga_needs_consent(site):
 def test_a_copy_counts_the_steps_that_a_reset_has_forgotten(site):
     run = fail_and_fix(site, "forgets")
     for _ in range(2):
-        site.command("workflow", "reset", run.id, "--to", "first-task", "--yes")
+        site.command("workflow", "reset", run.id, "--to", "first-task", "--allow-repeats", "--yes")
         refusal(site, "workflow", "result", run.id)
         assert "new keys: step pay." in refusal(site, "workflow", "start", "--like", run.id)
 

@@ -110,6 +110,21 @@ def test_a_declared_schedule_follows_the_code_and_keeps_its_pause(site):
 
 
 @needs_raftoral
+def test_a_failed_run_is_pinned_to_the_build_that_repairs_it(site):
+    if site.language != "python":
+        pytest.skip("the node decides this")
+    for build in "old", "new":
+        site.worker(build=build, changed=build == "new")
+        words = ["deployment", "set-current", site.queue, "--build", build, "--address", site.address]
+        wait_for("the version", lambda words=words: site.processes.run(*words)[0] == 0)
+        if build == "old":
+            failure(run := site.start("mended"))
+    assert f"stays on version {site.queue}:old" in site.command("workflow", "repair", run.id, "--dry-run")
+    site.command("deployment", "pin", site.queue, "--build", "new", "--id", run.id)
+    site.command("workflow", "repair", run.id, "--yes", "--wait")
+
+
+@needs_raftoral
 def test_a_run_stays_with_its_build(site):
     runs = []
     for build in "old", "new":

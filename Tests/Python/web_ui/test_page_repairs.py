@@ -195,3 +195,39 @@ def test_a_group_shows_its_messages_and_none_reverses_a_sentence(tab, player):
     assert "\u202e" not in tab.main.text_content()
     tab.main.get_by_text("2 ×").click()
     expect(tab.main.locator("tbody tr")).to_have_count(2)
+
+
+def fail_to_refund(player):
+    player.start()
+    refund = player.schedule("undo refund#1", activity_type={"name": "refund"})
+    player.complete(player.task(), player.schedule("charge#1", activity_type={"name": "charge"}), sdk_metadata={"sdk_name": "raftoral-python"})
+    player.call("RespondActivityTaskCompleted", task_token=player.activity_task().task_token)
+    player.complete(player.task(), refund)
+    fail_attempt(player, non_retryable=True)
+    player.complete(player.task(), command("fail_workflow_execution", failure={"message": "down"}))
+
+
+def test_a_copy_and_a_batch_reset_show_the_verdict_of_the_node(tab, player):
+    fail_to_refund(player)
+    tab.open("run", ns=player.namespace, id=player.name)
+    tab.begin("Start again…")
+    tab.shows("The compensation 'refund'", within=tab.dialog)
+    expect(tab.dialog.locator("button.primary")).to_be_disabled()
+    tab.open("overview")
+    tab.begin("Retry from the failed step…")
+    tab.dialog.get_by_label("Reset to").select_option("first")
+    tab.shows("1 workflow will be left unchanged", "A saga has compensated", within=tab.dialog)
+    expect(tab.dialog.locator("button.primary")).to_be_disabled()
+    tab.dialog.get_by_label("Allow repeats").check()
+    tab.confirm()
+    tab.shows("1 of 1 done")
+
+
+@pytest.mark.parametrize(("view", "by"), [("run", "button"), ("overview", "button"), pytest.param("overview", "command", marks=pytest.mark.variant)])
+def test_a_failure_is_dismissed(tab, player, view, by):
+    fail_second_step(player)
+    tab.open(view, **({"ns": player.namespace, "id": player.name} if view == "run" else {}))
+    tab.begin("Dismiss…", reason="paid by hand")
+    tab.confirm(by)
+    tab.open("run", ns=player.namespace, id=player.name)
+    tab.shows("Dismissed: paid by hand")

@@ -6,7 +6,8 @@ export const Code = { invalid: 3, deadline: 4, notFound: 5, denied: 7, unavailab
 /** The methods that are not of Temporal's workflow service. */
 export const SERVICES = /** @type {const} */ ({
   "raftoral.DiagnosisService": ["GetOverview", "GetWaits", "ListQueues", "ResendCallbacks", "GetFailures", "SearchWorkflows"],
-  "raftoral.RepairService": ["PlanRepair", "RepairRun", "PlanBatchRepair", "StartBatchRepair", "StartBatchPause", "SelectBatchRuns"],
+  "raftoral.RepairService": ["PlanRepair", "RepairRun", "PlanBatchRepair", "StartBatchRepair", "StartBatchPause", "SelectBatchRuns",
+    "PlanCopy", "StartBatchReset", "DismissFailure", "StartBatchDismissal"],
   "raftoral.SignInService": ["GetSignIn", "BeginSignIn", "FinishSignIn", "SignOut"],
   "raftoral.StepService": ["GetPausedSteps", "AnswerStep", "StartBatchAnswer"],
   "raftoral.WorkflowService": ["ListLimits", "SetLimit", "GetNamespaceUsage", "SetNamespaceLimits"],

@@ -37,8 +37,10 @@ const webhookButton = (verb, { cause: origin, namespace }, dismisses) => actionB
  * The buttons that help with a group of failed runs.
  * @param {Raftoral.FailureGroup} group
  */
-export const failureRemedy = ({ query, namespace = route().namespace }) => !isDown() && query &&
-  actionButton("Retry from the failed step…", async () => (await import("./reset.js")).resetMany(query, namespace, true), "", namespace);
+export const failureRemedy = ({ query, namespace = route().namespace }) => !isDown() && query && [
+  actionButton("Retry from the failed step…", async () => (await import("./reset.js")).resetMany(query, namespace, true), "", namespace),
+  actionButton("Dismiss…", async () => (await import("./dismissals.js")).dismissMany(query, namespace), "", namespace),
+];
 
 /**
  * How a step that has failed its run could have waited instead.
@@ -46,7 +48,7 @@ export const failureRemedy = ({ query, namespace = route().namespace }) => !isDo
  */
 export const adviceToPause = (failure, namespace = route().namespace) => failure?.hasUsedUpAttempts &&
   h("p.advice", "The step has used up its attempts. To let such steps wait instead, choose ", h("code", 'on_max_attempts="pause"'),
-    " in the app, or run ",
+    " in the app (", h("code", "onMaxAttempts"), " in TypeScript and Swift), or run ",
     // The namespace is this command's argument, and `command` adds no flag for the default one.
     h("code", command("raftoral namespace update", { "on-max-attempts": "pause", namespace: "default" }, namespace)));
 

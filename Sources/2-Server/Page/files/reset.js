@@ -13,14 +13,9 @@ import { route, runHref } from "./visit.js";
 const OBSTACLE_COUNT_MAX = 3;
 const REPAIR_REASON = { ...REASON, value: "Retry after a fix" };
 /** @type {Field} */
-const REPEATS = { name: "repeats", label: "Allow repeats: accept the risks of this repair", isCheck: true };
+export const REPEATS = { name: "repeats", label: "Allow repeats: accept these risks", isCheck: true };
 /** @type {Field} */
 const DECIDES = { name: "decides", label: "Let the code choose the failed steps' arguments and options again", isCheck: true };
-/** @type {Record<string, string>} */
-const BATCH_POINTS = {
-  last: "Only the steps that were open at the last workflow task, or that it started. A step that failed earlier is not retried.",
-  first: "Every step, including those that have completed.",
-};
 
 /** A plan reads the histories of all failed children, which can take long. */
 const planRepair = (/** @type {Requests["PlanRepair"]} */ request) => call("PlanRepair", request, { seconds: 70 });
@@ -33,7 +28,7 @@ const options = ({ repeats, decides, step }) =>
 const flags = ({ repeats, decides, step }) => ({ "allow-repeats": Boolean(repeats), "decide-again": Boolean(decides), step });
 
 /** @param {string[]} texts */
-const warnings = (texts = []) => texts.map((text) => h("p.notice.stuck", text));
+export const warnings = (texts = []) => texts.map((text) => h("p.notice.stuck", text));
 
 /** @param {Raftoral.RepeatedStep} item */
 const changed = ({ kind, name = "", outcome, count: times }) => h("li", clip(name, 60), int(times) > 1 && ` ×${count(times)}`, " ",
@@ -45,9 +40,15 @@ const effects = (changes = [], keptCount) => facts({
   "Is kept": int(keptCount) > 0 && plural(keptCount, "completed step"),
 });
 
+/**
+ * The warning for a repair that the node allows, but does not advise.
+ * @param {Raftoral.Advice | undefined} advice
+ */
+const failedOnPurpose = (advice) => advice?.action === "dismiss" && warnings([`${advice.text}, close this dialog and dismiss it.`]);
+
 /** @param {Raftoral.RepairPlan} plan */
 const planPreview = (plan) => [
-  plan.obstacle && warnings([plan.obstacle]),
+  plan.obstacle ? warnings([plan.obstacle]) : failedOnPurpose(plan.advice),
   (!plan.obstacle || plan.needsRepeats) && h("div.plan", h("p", h("strong", plan.summary)), effects(plan.changes, plan.keptStepCount)),
   warnings(plan.warnings),
 ];
@@ -84,7 +85,8 @@ function openReset(subject, target, proposal, chosen) {
   const { run, resetPoints, hasFault } = subject;
   // A run with a fault never gets a preselected point that leaves the fault in place: the user reads the obstacle, and chooses.
   const offersRepair = !proposal.obstacle || proposal.needsRepeats || hasFault || !resetPoints.length;
-  const plans = new Lookup(async (values) => (values.point !== "repair" ? planRepair({ ...target, eventId: values.point })
+  const plans = new Lookup(async (values) => (values.point !== "repair" ? planRepair({ ...target, eventId: values.point,
+    allowsRepeats: Boolean(values.repeats) })
     : values.repeats || values.decides || values.step ? planRepair({ ...target, ...options(values) }) : proposal));
   const failedNames = [...new Set(proposal.changes?.filter(({ effect }) => effect === "staysFailed" || proposal.needsRepeats)
     .flatMap(({ items = [] }) => items).filter(({ outcome }) => outcome === "failed").map(({ name = "" }) => name))];
@@ -103,7 +105,7 @@ function openReset(subject, target, proposal, chosen) {
         isShown: ({ point }) => point === "repair" && failedNames.length > 0 },
       { ...DECIDES, isShown: ({ point }) => point === "repair" },
       { ...REPEATS,
-        isShown: ({ point, repeats }) => point === "repair" && Boolean(repeats || shown?.needsRepeats || proposal.needsRepeats) },
+        isShown: ({ point, repeats }) => Boolean(repeats || shown?.needsRepeats || (point === "repair" && proposal.needsRepeats)) },
       offersRepair ? REPAIR_REASON : REASON,
     ],
     preview({ point, repeats, decides, step }) {
@@ -113,7 +115,8 @@ function openReset(subject, target, proposal, chosen) {
     },
     isReady: () => Boolean(shown && !shown.obstacle),
     command: (values) => runCommand("reset", run,
-      { ...(values.point === "repair" ? flags(values) : { event: values.point }), reason: values.reason, yes: true }),
+      { ...(values.point === "repair" ? flags(values) : { event: values.point, "allow-repeats": Boolean(values.repeats) }),
+        reason: values.reason, yes: true }),
     async perform(values, requestId) {
       const { point, reason } = values;
       const { runId } = point === "repair"
@@ -136,6 +139,7 @@ function batchPreview({ plans = [], ...batch }, namespace) {
       summaries.size === 1 && h("p", ...summaries),
       ready.length > 0 && effects(batch.changes, ready.reduce((sum, plan) => sum + int(plan.keptStepCount), 0))),
     warnings(batch.warnings),
+    ready.length > 0 && ready.every((plan) => plan.advice?.action === "dismiss") && failedOnPurpose(ready[0].advice),
     blocked.length > 0 && h("div.notice.stuck", h("div", h("strong", `${plural(blocked.length, "workflow")} will be left unchanged.`),
       [...new Map(blocked.map((plan) => [plan.obstacle, plan])).values()].slice(0, OBSTACLE_COUNT_MAX).map((plan) =>
         h("p", id(plan.workflowId, runHref({ ...plan, namespace })), `: ${plan.obstacle}`)))),
@@ -147,15 +151,19 @@ export function resetMany(query, namespace, isRetry = false) {
   const select = () => selectRuns(query, namespace, "BATCH_REACH_NEWEST");
   /** @type {Record<string, Calls["SelectBatchRuns"]>} */
   const planned = {};
-  const plans = new Lookup(async ({ repeats }) => {
+  const resetTo = (/** @type {string} */ point) => (point === "repair" ? "" : `${point}-task`);
+  const plans = new Lookup(async ({ point, repeats }) => {
     // The selection comes first, so that the plan covers all its runs.
-    planned[repeats] = await select();
-    return call("PlanBatchRepair", { namespace, query, allowsRepeats: Boolean(repeats) }, { seconds: 70 });
+    planned[point + repeats] = await select();
+    const request = { namespace, query, allowsRepeats: Boolean(repeats), resetTo: resetTo(point) };
+    const answer = await call("PlanBatchRepair", request, { seconds: 70 });
+    if (point !== "repair" && !answer.judgesResets) throw new Error("Such a job needs this release on all nodes. Finish the upgrade.");
+    return answer;
   });
-  const counts = new Lookup(select);
-  const selected = (/** @type {Values} */ { point, repeats }) => (point === "repair" ? planned[repeats] : counts.get({}).answer);
-  function mayNeedRepeats() {
-    const { answer } = plans.get({ repeats: "" });
+  const selected = (/** @type {Values} */ { point, repeats }) => planned[point + repeats];
+  /** @param {Values} values */
+  function mayNeedRepeats({ point }) {
+    const { answer } = plans.get({ point, repeats: "" });
     return int(answer?.count) > int(answer?.plans?.length) || Boolean(answer?.plans?.some((plan) => plan.needsRepeats));
   }
   let isReady = false;
@@ -168,32 +176,22 @@ export function resetMany(query, namespace, isRetry = false) {
     fields: [
       { name: "point", label: "Reset to",
         choices: [["repair", "Just before the fault of each run"], ["last", "The last workflow task"], ["first", "The beginning"]] },
-      { ...REPEATS, isShown: ({ point }) => point === "repair" && mayNeedRepeats() },
+      { ...REPEATS, isShown: mayNeedRepeats },
       REPAIR_REASON,
     ],
     preview({ point, repeats }) {
-      if (point === "repair") {
-        const { answer, status } = plans.get({ repeats });
-        isReady = int(answer?.repairableCount) > 0 || int(answer?.count) > int(answer?.plans?.length);
-        return answer ? batchPreview(answer, namespace) : status;
-      }
-      const { answer, status } = counts.get({});
-      isReady = int(answer?.count) > 0;
-      return status ?? h("div.plan", scope(plural(answer?.count, "workflow"), namespace), facts({ "Runs again": BATCH_POINTS[point] }));
+      const { answer, status } = plans.get({ point, repeats });
+      isReady = int(answer?.repairableCount) > 0 || int(answer?.count) > int(answer?.plans?.length);
+      return answer ? batchPreview(answer, namespace) : status;
     },
     isReady: () => isReady,
     command: ({ point, repeats, reason }) => command("raftoral batch start",
-      { query, "allow-repeats": point === "repair" && Boolean(repeats), reason, expect: selected({ point, repeats })?.digest,
-        yes: true, namespace },
+      { query, "allow-repeats": Boolean(repeats), reason, expect: selected({ point, repeats })?.digest, yes: true, namespace },
       point === "repair" ? "retry" : `reset-to-${point}-task`),
     async perform({ point, repeats, reason }, jobId) {
-      const bound = within(query, selected({ point, repeats }));
-      if (point === "repair") {
-        await send("StartBatchRepair", { namespace, query: bound, allowsRepeats: Boolean(repeats), jobId, reason, identity });
-      } else {
-        await send("StartBatchOperation", { namespace, visibilityQuery: bound, jobId, reason,
-          resetOperation: { identity, options: point === "first" ? { firstWorkflowTask: {} } : { lastWorkflowTask: {} } } });
-      }
+      const job = { namespace, query: within(query, selected({ point, repeats })), allowsRepeats: Boolean(repeats),
+        jobId, reason, identity };
+      await (point === "repair" ? send("StartBatchRepair", job) : send("StartBatchReset", { ...job, resetTo: resetTo(point) }));
       return openJob(jobId, namespace);
     },
   });

@@ -64,17 +64,18 @@ const nextRunId = ({ history, description }) =>
 
 /** @param {RunState} state @param {Raftoral.RunFailure} failure */
 function failureNotice(state, failure) {
-  const { summary, query } = failure;
+  const { summary, query, dismissal } = failure;
   const { subject, history, isWhole } = state;
   const runId = nextRunId(state);
   const cause = mainFailure(history.end?.failure);
-  return h("div.notice", { class: !runId && "fault" },
+  return h("div.notice", { class: !runId && !dismissal && "fault" },
     // The server cannot read an encrypted message, whereas the browser may have a codec server.
     h("div", explanation(cause?.encodedAttributes ? failureText(cause) : summary),
-      runId ? h("p", "A newer run has continued this workflow.")
+      runId ? h("p", "A newer run has continued this workflow.") : dismissal ? h("p", `Dismissed: ${dismissal}`)
         : [adviceToPause(failure), query && h("p.meta", link(href("workflows", { q: query }), "all runs with this failure"))]),
     h("div.buttons", runId ? h("a.button", { href: runHref({ ...subject.run, runId }) }, "Open the newer run")
-      : isWhole && actionButton("Retry from the failed step…", () => reset(subject))));
+      : !dismissal && [isWhole && actionButton("Retry from the failed step…", () => reset(subject)),
+        query && actionButton("Dismiss…", async () => (await import("./dismissals.js")).dismiss(subject.run))]));
 }
 
 /**

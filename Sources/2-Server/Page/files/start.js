@@ -1,10 +1,12 @@
 // Starting a workflow, from scratch or like an earlier run.
 import { identity } from "./actions.js";
-import { asCallError, randomId } from "./api.js";
+import { asCallError, call, randomId } from "./api.js";
+import { Lookup } from "./batch-dialog.js";
 import { command, NoCommand, openAction, send } from "./dialog.js";
 import { DURATION, Form, labelsOf, optionsOf, policy, TEXT } from "./form.js";
 import { clip, span } from "./format.js";
-import { runHref } from "./visit.js";
+import { REPEATS, warnings } from "./reset.js";
+import { route, runHref } from "./visit.js";
 import { basicOptions, dropEmptyRetries, furtherOptions, withoutSwiftQueue } from "./workflow-options.js";
 
 /** @typedef {Requests["StartWorkflowExecution"]} Start */
@@ -48,23 +50,46 @@ function explainTakenId(error) {
     + 'Enter another id, or choose what should happen under "If the id is taken".');
 }
 
-/** @param {Pick<Action, "title" | "text">} heading @param {Start} original @param {Flags} [like] names the run that it comes from */
-function open(heading, original, like) {
+/** @param {Pick<Action, "title" | "text">} heading @param {Start} original @param {Execution} [source] the run that it copies */
+function open(heading, original, source) {
   const form = startForm(original);
+  const { namespace } = route();
+  const { workflowId, runId: run } = source ?? {};
+  const like = source && { like: workflowId, "like-run": run };
+  // The verdict is the same for all other ids.
+  const verdicts = new Lookup(({ other, repeats }) => call("PlanCopy",
+    { namespace, workflowId, run, newWorkflowId: other && `${workflowId}-copy`, allowsRepeats: Boolean(repeats) }, { seconds: 70 }));
+  const verdict = (/** @type {Values} */ { id, repeats = "" }) => verdicts.get({ other: id === workflowId ? "" : "yes", repeats });
+  let isReady = !source;
   openAction({
     ...heading,
     verb: "Start",
-    fields: form.fields,
+    fields: source ? [...form.fields, { ...REPEATS, isShown: ({ id }) => Boolean(verdict({ id }).answer?.plan?.needsRepeats) }]
+      : form.fields,
+    preview(values) {
+      if (!source) return null;
+      const { answer, status } = verdict(values);
+      /** @type {Raftoral.RepairPlan} */
+      const plan = answer?.plan ?? {};
+      const { obstacle, needsRepeats, risks = [], warnings: notes = [] } = plan;
+      isReady = Boolean(answer) && !obstacle;
+      return status ?? warnings([...(!obstacle ? [] : needsRepeats ? risks : [obstacle]), ...notes]);
+    },
+    isReady: () => isReady,
     command(values) {
       const { flags, emptied } = form.flags(values);
       if (emptied.length) throw new NoCommand(`No raftoral command copies a run without its ${labelsOf(emptied).toLowerCase()}.`);
       if (like && !values["run-timeout"]) flags["run-timeout"] = flags["execution-timeout"];
-      return command("raftoral workflow start", like ? { ...like, ...flags } : withoutSwiftQueue(flags));
+      return command("raftoral workflow start",
+        like ? { ...like, ...flags, "allow-repeats": Boolean(values.repeats) } : withoutSwiftQueue(flags));
     },
     async perform(values, requestId) {
       const request = form.apply(values);
       dropEmptyRetries(request);
       const { runId, started } = await send("StartWorkflowExecution", { ...request, identity, requestId }).catch(explainTakenId);
+      if (source && verdict(values).answer?.shouldDismiss) {
+        await send("DismissFailure", { workflowId, runUuid: run, reason: `started again as ${clip(request.workflowId ?? "", 200)}` });
+      }
       location.hash = runHref({ workflowId: request.workflowId, runId });
       return started || values["id-conflict"] !== "use-existing" ? "The workflow has started." : "This workflow was already running.";
     },
@@ -92,5 +117,5 @@ export function startAgain(workflowId, { workflowExecutionStartedEventAttributes
     workflowRunTimeout: workflowRunTimeout === workflowExecutionTimeout ? undefined : workflowRunTimeout,
     taskQueue: { name: first.taskQueue?.name },
     searchAttributes: attributes.length ? { indexedFields: Object.fromEntries(attributes) } : undefined,
-  }, { like: workflowId, "like-run": runId ?? first.originalExecutionRunId });
+  }, { workflowId, runId: runId ?? first.originalExecutionRunId });
 }

@@ -192,7 +192,7 @@ extension VersionPart {
         if run.workflowTask.isProtected { throw .closing }
         let event = try run.state.take(
             request.workflowExecutionOptions, request.updateMask, identity: request.identity, in: namespace)
-        if let event {
+        if let event, run.isRunning {
             run.didChangeRequest()
             if run.workflowTask.phase == .queued { change.effects.append(.workflowTaskQueued(run.id.index)) }
             if run.waitsForLimit { change.effects.append(.admissionChanged(run.id.index)) }
@@ -211,7 +211,13 @@ extension ExecutionCommand.RunOptions: RulesLevelCommand {
     var traits: CommandTraits { .isJobStep }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        let run = try engine.running(request.workflowExecution, orNewestOf: firstRunID)
+        var run = try engine.find(request.workflowExecution, orNewestOf: firstRunID)
+        // A failed run takes a version, because the run of its repair inherits that.
+        let isForRepair =
+            engine.rules.decidesAboutEndedRuns && run.state.isUnresolved && run.state.status != .terminated
+            && run.state.versioning != nil
+            && request.updateMask?.paths.allSatisfy { RunOption($0) == .versioning } == true
+        if !isForRepair { run = try engine.running(request.workflowExecution, orNewestOf: firstRunID) }
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
             try run.version.changeOptions(request, in: engine.scope, &change)
         }

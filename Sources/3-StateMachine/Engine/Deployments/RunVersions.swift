@@ -109,6 +109,9 @@ package struct VersionPart: RunPart {
         return route
     }
 
+    /// The version that gets all workflow tasks of the run, and of its repair. Nil: they follow the deployment.
+    package var pinLabel: String? { current.flatMap { $0.pin.isUnversioned ? nil : $0.pin.label } }
+
     private var queueName: String { run.request.taskQueue.name }
 
     /// The version whose workers get its workflow tasks and queries.

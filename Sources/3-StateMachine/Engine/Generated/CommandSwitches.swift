@@ -95,6 +95,7 @@ extension ExecutionCommand {
         case .decideAttempt(let command): type(of: command).requiredLevel
         case .setGate(let command): type(of: command).requiredLevel
         case .answerStep(let command): type(of: command).requiredLevel
+        case .dismissFailure(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -187,6 +188,7 @@ extension ExecutionCommand {
         case .decideAttempt(let command): command.runTarget
         case .setGate(let command): command.runTarget
         case .answerStep(let command): command.runTarget
+        case .dismissFailure(let command): command.runTarget
         }
     }
     var needsNamespace: Bool {
@@ -279,6 +281,7 @@ extension ExecutionCommand {
         case .decideAttempt(let command): command.needsNamespace
         case .setGate(let command): command.needsNamespace
         case .answerStep(let command): command.needsNamespace
+        case .dismissFailure(let command): command.needsNamespace
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -371,6 +374,7 @@ extension ExecutionCommand {
         case .decideAttempt(let command): command.receivers(from: run)
         case .setGate(let command): command.receivers(from: run)
         case .answerStep(let command): command.receivers(from: run)
+        case .dismissFailure(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -463,6 +467,7 @@ extension ExecutionCommand {
         case .decideAttempt(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .setGate(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .answerStep(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .dismissFailure(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -555,6 +560,7 @@ extension ExecutionCommand {
         case .decideAttempt(let command): command.expectedTasks
         case .setGate(let command): command.expectedTasks
         case .answerStep(let command): command.expectedTasks
+        case .dismissFailure(let command): command.expectedTasks
         }
     }
     package var traits: CommandTraits {
@@ -647,6 +653,7 @@ extension ExecutionCommand {
         case .decideAttempt(let command): command.traits
         case .setGate(let command): command.traits
         case .answerStep(let command): command.traits
+        case .dismissFailure(let command): command.traits
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -739,6 +746,7 @@ extension ExecutionCommand {
         case .decideAttempt(let command): try command.apply(in: engine, &change)
         case .setGate(let command): try command.apply(in: engine, &change)
         case .answerStep(let command): try command.apply(in: engine, &change)
+        case .dismissFailure(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil, followsTimeGap: Bool = false) -> Self {
@@ -1004,5 +1012,8 @@ extension ExecutionCommand {
     }
     @inlinable package static func answerStep(execution: Temporal.WorkflowExecution? = nil, activityID: String = "", pauseID: UInt64 = 0, answer: StepAnswer = .unspecified, result: [UInt8] = [], identity: String = "") -> Self {
         .answerStep(.init(execution: execution, activityID: activityID, pauseID: pauseID, answer: answer, result: result, identity: identity))
+    }
+    @inlinable package static func dismissFailure(execution: Temporal.WorkflowExecution? = nil, reason: String = "") -> Self {
+        .dismissFailure(.init(execution: execution, reason: reason))
     }
 }

@@ -221,6 +221,9 @@ package struct Deliveries {
             engine.update(receiver, &change) {
                 $0.requestCancel(request, &$1, from: sender.execution, initiatedEventID: sender.initiatedEventID)
             }
+        } else if receiver.state.parent?.execution.workflowID.isExactly(sender.execution.workflowID) != true {
+            // The request of a parent is in its history, where the repair of the family finds it.
+            receiver.reset.noteCancellation(afterEndIn: engine, &change)
         }
         return MessageAnswer(outcome: .done)
     }

@@ -8,7 +8,8 @@ extension Repair {
     func requireUnchanged(_ base: Execution, newest: Execution?) throws(ExecutionRejection) {
         if base.isRunning, base.state.function?.stalled.isEmpty == true { throw .outdated }
         guard newest === base, base.workflowTask.previousStartedEventID == previousStartedEventID,
-            base.isRunning || !wasRunning, base.state.isCancelRequested == wasCancelRequested
+            base.isRunning || !wasRunning, base.state.isCancelRequested == wasCancelRequested,
+            wasCalledOff || !base.state.isCalledOff
         else {
             reached("a repair finds that its workflow has changed")
             throw .outdated

@@ -19,7 +19,10 @@ extension ExecutionCommand.Cancel: AnyLevelCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.find(request.workflowExecution, orNewestOf: request.firstExecutionRunID)
-        guard run.isRunning else { return .done }
+        guard run.isRunning else {
+            run.reset.noteCancellation(afterEndIn: engine, &change)
+            return .done
+        }
         return engine.update(run, &change) { $0.requestCancel(request, &$1) }
     }
 }

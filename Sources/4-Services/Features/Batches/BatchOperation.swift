@@ -198,20 +198,8 @@ extension Temporal.BatchOperationReset {
             guard let point, options?.currentRunOnly != true || point.runID == execution.runID else { return nil }
             (execution.runID, eventID) = (point.runID, point.firstWorkflowTaskCompletedID)
         case .firstWorkflowTask, .lastWorkflowTask:
-            guard let history = try reader.run(run.id.index)?.history else { return nil }
             let isFirst = if case .firstWorkflowTask = target { true } else { false }
-            let ids =
-                isFirst
-                ? stride(from: 1, through: history.count, by: 1) : stride(from: history.count, through: 1, by: -1)
-            eventID = ids.first { history.event($0)?.eventType == .workflowTaskCompleted }
-            if eventID == nil {
-                let scheduled = stride(from: 1, through: history.count, by: 1).first {
-                    history.event($0)?.eventType == .workflowTaskScheduled
-                }
-                eventID = scheduled.map { $0 + 1 }
-                // Nothing has happened since the first task was scheduled.
-                if scheduled == history.count, run.workflowTask.phase != .started { return nil }
-            }
+            eventID = try reader.run(run.id.index)?.reset.taskToReset(isFirst: isFirst)
         case nil: return nil
         }
         return eventID.map {
@@ -222,5 +210,20 @@ extension Temporal.BatchOperationReset {
                 resetReapplyExcludeTypes: options?.resetReapplyExcludeTypes ?? [], identity: identity,
                 postResetOperations: postResetOperations)
         }
+    }
+}
+
+extension ResetPart {
+    /// The end of the first or the last workflow task. Precondition: the history is whole.
+    func taskToReset(isFirst: Bool) -> Int64? {
+        let history = run.history
+        let ids =
+            isFirst ? stride(from: 1, through: history.count, by: 1) : stride(from: history.count, through: 1, by: -1)
+        if let id = ids.first(where: { history.event($0)?.eventType == .workflowTaskCompleted }) { return id }
+        let scheduled = stride(from: 1, through: history.count, by: 1).first {
+            history.event($0)?.eventType == .workflowTaskScheduled
+        }
+        // Nothing has happened since the first task was scheduled.
+        return scheduled == history.count && run.workflowTask.phase != .started ? nil : scheduled.map { $0 + 1 }
     }
 }

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngineMessages
+import RaftoralMessages
 import RaftoralStorage
 import RaftoralWorkflows
 
@@ -53,8 +54,9 @@ struct BatchPage: Sendable {
             }
             position.closedMilliseconds = open - 1
         }
-        if found.count < count, job.request.operation?.takesEndedRuns == true {
-            _ = try planner.search.list(job.request.forEndedRuns(filter), after: position, expectedCount: count) {
+        let reach = BatchReach(job.request.operation, job.variant)
+        if found.count < count, reach != .running {
+            _ = try planner.search.list(reach.narrowing(filter), after: position, expectedCount: count) {
                 run, _ in
                 (position.closedMilliseconds, position.run) = (run.state.closedMilliseconds, run.id.index)
                 found.append(position)

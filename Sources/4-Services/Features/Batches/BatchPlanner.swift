@@ -57,6 +57,13 @@ struct BatchPlanner {
 
     private func steps(for run: Execution) throws -> [Step] {
         if job.variant?.repairs == true { return try repairs(of: run) }
+        if job.variant?.dismisses == true {
+            return [
+                Step(commands: [
+                    ExecutionCommand.dismissFailure(execution: run.execution, reason: job.request.reason).encoded()
+                ])
+            ]
+        }
         if type == .resetWorkflow { return try resets(of: run) }
         guard run.kind == .workflow, wasOpen(run) else { return [try step(for: run, as: .run)] }
         switch type {
@@ -74,10 +81,10 @@ struct BatchPlanner {
         var request = Temporal.ResetWorkflowExecutionRequest(
             reason: job.request.reason, requestID: "batch/\(name)",
             identity: job.request.operation?.identity ?? "")
-        var planner = RepairPlanner(search, job.repairOptions ?? RepairOptions(), request: request)
+        let planner = RepairPlanner(search, job.repairOptions ?? RepairOptions(), request: request)
         guard try planner.result(for: run) == nil else { return [Step()] }
         let repair = try planner.plan(run)
-        guard planner.relatives.questions.isEmpty else {
+        guard planner.family.questions.isEmpty else {
             // The runner plans a reset that lacks its repair.
             request.workflowExecution = run.execution
             return [Step(commands: [ExecutionCommand.reset(request: request).encoded()])]

@@ -184,14 +184,17 @@ private final class BatchRunner {
         guard let repairOptions, reset.repair == nil, let run = reset.request.workflowExecution else {
             return complete(reset, for: call)
         }
-        // The plan needs other shards. Their resets are no steps of this group, but their request id keeps them from repeating.
+        // A reset has yet to be judged, and the plan of a repair needs other shards. Their resets are no steps of this group, but
+        // their request id keeps them from repeating.
         let session = RepairSession(
             workflows: workflows, namespace: namespace, call: call, options: repairOptions,
             request: reset.request)
-        session.plan(run.workflowID, run: run.runID) { [principal] outcome in
+        let eventID = reset.request.workflowTaskFinishEventID
+        session.plan(run.workflowID, run: run.runID, eventID: eventID) { [principal] outcome in
             guard let outcome else { return call.fail(.notFound, "there is no workflow '\(run.workflowID)'") }
             guard case .planned(let repair) = outcome, !call.isCancelled else { return finish(with: nil) }
-            guard let last = repair.resets.last else { return call.fail(.failedPrecondition, repair.plan.refusal) }
+            guard repair.plan.obstacle.isEmpty else { return call.fail(.failedPrecondition, repair.plan.refusal) }
+            guard let last = repair.resets.last else { return complete(reset, for: call) }
             session.reset(children: repair.resets.dropLast(), by: principal) { complete(last, for: $0.call) }
         }
     }

@@ -38,7 +38,7 @@ extension ExecutionCommand.StartBatch {
     @discardableResult
     mutating func select(_ filter: Condition, _ search: RunSearch, countMax: Int) throws(StorageError) -> FilterProblem?
     {
-        let condition = BatchReach(request.operation).narrowing(filter)
+        let condition = BatchReach(request.operation, variant).narrowing(filter)
         let runs: ConfirmedRuns
         if confirmed.isEmpty {
             runs = try ConfirmedRuns(matching: condition, search, countMax: countMax)
@@ -55,13 +55,15 @@ extension ExecutionCommand.StartBatch {
 }
 
 extension BatchReach {
-    init(_ operation: BatchOperation?) {
-        self = operation?.takesEndedRuns != true ? .running : operation?.type == .resetWorkflow ? .newest : .all
+    init(_ operation: BatchOperation?, _ variant: BatchVariant?) {
+        let isForNewest = operation?.type == .resetWorkflow || variant?.dismisses == true
+        self = isForNewest ? .newest : operation?.takesEndedRuns == true ? .all : .running
     }
 
     func narrowing(_ filter: Condition) -> Condition {
         switch self {
         case .running, .unrecognized: .all(filter.conjuncts + [.status(in: [.running])])
+        // A reset of an earlier run would throw its workflow back, and repeat the work of all later ones.
         case .newest: filter.withoutSuccessors
         case .all: filter
         }
@@ -159,13 +161,6 @@ extension Term {
         case .wait, .shown, .hasAttribute, .attribute: true
         case .waits, .isOwned, .hasSuccessor: false
         }
-    }
-}
-
-extension Temporal.StartBatchOperationRequest {
-    /// A reset of an earlier run would throw its workflow back, and repeat the work of all later ones.
-    func forEndedRuns(_ filter: Condition) -> Condition {
-        operation?.type == .resetWorkflow ? filter.withoutSuccessors : filter
     }
 }
 

@@ -32,6 +32,8 @@ extension Shards {
         locate(PlanRepairRequest.self) { $0.workflowID }
         locate(RepairRunRequest.self) { $0.workflowID }
         merge(PlanBatchRepairRequest.self)
+        locate(PlanCopyRequest.self) { $0.workflowID }
+        locate(DismissFailureRequest.self) { $0.workflowID }
         merge(SelectBatchRunsRequest.self)
         divide(CheckRunsRequest.self)
         divide(ImportRunsRequest.self)

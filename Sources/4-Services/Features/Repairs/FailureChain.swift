@@ -17,6 +17,10 @@ struct FailureChain {
     private(set) var message = ""
     /// The outermost step is an activity whose last attempt has failed.
     private(set) var hasUsedUpAttempts = false
+    /// What has raised it has said that a retry would not help.
+    private(set) var isFinal = false
+    /// A timeout or its worker has ended the attempt, and not its own code.
+    private(set) var isInterruption = false
     private var messages: [String] = []
     /// A codec has replaced each message by the same placeholder.
     private var isEncoded = false
@@ -27,7 +31,11 @@ struct FailureChain {
             let text = failure.message.shortened(to: Self.messageByteCountMax)
             messages.append(text)
             isEncoded = isEncoded || !failure.encodedAttributes.isEmpty
-            if wantsCause { (cause, message) = (failure.typeName.shortened(to: 100), text) }
+            if wantsCause {
+                (cause, message) = (failure.typeName.shortened(to: 100), text)
+                if case .applicationFailureInfo(let info)? = failure.failureInfo { isFinal = info.nonRetryable }
+                isInterruption = failure.leavesOutcomeUnknown
+            }
             let fields = NumberedFields(rest[...])
             let named = Self.step(of: failure, fields)
             if step == nil {

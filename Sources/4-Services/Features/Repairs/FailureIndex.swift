@@ -104,7 +104,9 @@ private struct RunEnding {
         let sql = "SELECT events FROM run_events WHERE run = ? ORDER BY first_event DESC LIMIT 1"
         let stored = try database.first(sql, [.index(run)]) { $0.bytes(0) }
         let bytes = try database.unpacked(stored ?? [], of: run)
-        var failure = RunFailure(runID: state.runID, workflowID: state.request.workflowID, resetRunID: state.resetRunID)
+        var failure = RunFailure(
+            runID: state.runID, workflowID: state.request.workflowID, resetRunID: state.resetRunID,
+            dismissal: state.dismissal)
         var (title, detail, pattern, nextRunID) = ("The workflow failed", "", "", "")
         switch EventLog(bytes ?? [])?.last {
         case .workflowExecutionFailedEventAttributes(let end):
@@ -112,6 +114,7 @@ private struct RunEnding {
             (failure.cause, failure.failureMessage) = (chain.cause, chain.message.firstLine)
             (detail, pattern, nextRunID) = (chain.cause, chain.pattern, end.newExecutionRunID)
             if state.function != nil { failure.step = failure.failureMessage.text(after: "step \"", upTo: "\"") ?? "" }
+            failure.hasUsedUpAttempts = state.function?.hasUsedUpAttempts == true
             guard let step = chain.step else { break }
             failure.step = step.name.shortened(to: 100)
             failure.hasUsedUpAttempts = chain.hasUsedUpAttempts

@@ -54,9 +54,9 @@ extension ExamineRelativeRequest: RepairChoices {}
 extension BatchVariant: RepairChoices {}
 
 extension BatchJob {
-    /// Nil unless the job repairs.
+    /// Nil unless the job repairs, or judges its resets.
     var repairOptions: RepairOptions? {
-        guard let variant, variant.repairs else { return nil }
+        guard let variant, variant.repairs || variant.judgesResets else { return nil }
         var options = variant.options
         options.consentMilliseconds = part?.homeMilliseconds ?? startedMilliseconds
         return options

@@ -3,13 +3,14 @@ import RaftoralMessages
 
 /// What a repair or a reset does to a step, a timer or a message. Previews show the effects in this order.
 enum RepairEffect: String, CaseIterable {
-    case retried, compensated, forgotten, revived, due, lost, staysFailed, keptAfterFailure
+    case retried, compensated, undone, forgotten, revived, due, lost, staysFailed, keptAfterFailure
     case startsAgain, keepsDeadline, arrivesAgain, answeredAgain
 
     var title: String {
         switch self {
         case .retried: "Runs again"
         case .compensated: "Has compensated for an earlier step"
+        case .undone: "Is undone"
         case .forgotten: "Is not undone, and may run again"
         case .revived: "Continues"
         case .due: "Is due, and fires at once"
@@ -42,13 +43,15 @@ extension RepairPlan {
         }
         add(warnings: other.warnings)
         keptStepCount += other.keptStepCount
+        isAccidental = isAccidental || other.isAccidental
     }
 
     mutating func add(warnings new: [String]) { Self.add(new, to: &warnings) }
 
-    mutating func add(risks new: [String]) {
+    mutating func add(risks new: [String], against conditions: [String]) {
         Self.add(new, to: &risks)
-        needsRepeats = !risks.isEmpty
+        Self.add(conditions, to: &brokenConditions)
+        needsRepeats = obstacle.isEmpty && !risks.isEmpty
     }
 
     private static func add(_ new: [String], to texts: inout [String]) {
@@ -88,40 +91,6 @@ extension RepairPlan {
     mutating func close() {
         _ = index(of: .retried)
         repeatedSteps = items(.retried) + items(.forgotten)
-    }
-
-    /// No consent removes this obstacle.
-    mutating func refuse(_ reason: String) {
-        obstacle = reason
-        needsRepeats = false
-    }
-
-    /// Nil unless the saga of a durable function has compensated, in the run or in a child.
-    var compensationNotice: String? {
-        items(.compensated).first.map {
-            "A saga has compensated with the \($0.kind) \($0.name). The new run would count undone steps as done, "
-                + "or repeat them with keys that may be blocked."
-        }
-    }
-
-    /// Refuses a repair for its risks, unless the operator has consented. That a saga has compensated is no risk, but certain.
-    mutating func decide(allowsRepeats: Bool) {
-        if let compensationNotice {
-            let advice =
-                items(.compensated).contains { $0.outcome == RunStep.Outcome.unfinished.rawValue }
-                ? "Let the saga finish, by a repair without --step. If its code has changed, deploy the former code instead, "
-                    + "and reset an ended run with --to last-task."
-                : "Begin anew with the workflow, or with its topmost parent: "
-                    + "'raftoral workflow start --like ID --id-reuse allow-duplicate-failed-only'."
-            return refuse("\(compensationNotice) \(advice)")
-        }
-        guard !risks.isEmpty else { return }
-        guard !allowsRepeats else {
-            warnings = risks + warnings
-            return
-        }
-        let more = risks.count > 3 ? " There are further risks." : ""
-        obstacle = "\(risks.prefix(3).joined(separator: " "))\(more) If that is harmless, allow repeats."
     }
 
     /// Whether this plan does nothing that the preview did not name.

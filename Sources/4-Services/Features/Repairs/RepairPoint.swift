@@ -14,7 +14,7 @@ struct RepairObstacle: Error {
 }
 
 /// What a repair keeps of a history: the events before the point, except the outcomes of the retried steps. The point is the first
-/// decision of the code that may depend on these outcomes. Whether that is safe is for `RunDifference` to say.
+/// decision of the code that may depend on these outcomes. Whether that is safe is for the `SafetyCondition`s to say.
 ///
 /// The rules of a repair, and their reasons:
 /// - The point is the first workflow task with commands after the failure, usually the last one: earlier tasks replay
@@ -62,6 +62,27 @@ struct RepairPoint {
     var isOfCode: Bool { reason == .failure && failedStep == nil }
 
     func drops(_ step: RunStep) -> Bool { step.eventID >= eventID && !kept.contains(step.eventID) }
+
+    /// A retry of compensations alone continues to compensate.
+    func onlyCompensates(_ steps: RunSteps) -> Bool {
+        !retried.isEmpty && retried.allSatisfy { steps[$0]?.isCompensation != false }
+    }
+
+    /// False if all that has failed was declared final. The end of a child that its parent has stopped says nothing.
+    func isAccidental(_ steps: RunSteps, isRoot: Bool) -> Bool {
+        if isOfCode { return !steps.hasFinalFailure }
+        if reason != .failure, isRoot || steps.hasTimedOut { return true }
+        return retried.compactMap { steps[$0] }.contains {
+            $0.hasFailed && ($0.isCompensation || !$0.isFinalFailure && ($0.child == nil || drops($0)))
+        }
+    }
+
+    /// Nil unless the step was open at `handledID`.
+    func riskOfReviving(_ step: RunStep) -> String? {
+        guard step.begunID < handledID, step.endID > handledID else { return nil }
+        return
+            "The \(step.title) was still open when the workflow handled a failure, or ended on a message or a timer, so it may have been given up."
+    }
 }
 
 // MARK: - Finding the point

@@ -31,11 +31,8 @@ struct RepairSession {
 
     /// - Parameter completion: gets nil if there is no such run.
     func plan(_ workflowID: String, run id: String, eventID: Int64 = 0, completion: @escaping (Outcome?) -> Void) {
-        inquire { planner, search throws(StorageError) -> Outcome? in
-            guard let run = try planner.reader.workflow(workflowID, run: id, in: search.scope.namespace.namespace),
-                run.state.listedEndMilliseconds >= search.scope.expiryMilliseconds,
-                planner.relatives.owns(run.request.workflowID)
-            else { return nil }
+        inquire { planner throws(StorageError) -> Outcome? in
+            guard let run = try planner.family.listedRun(id, of: workflowID) else { return nil }
             if let result = try planner.result(for: run) { return .repeated(runID: result.state.runID) }
             return .planned(try planner.plan(run, eventID: eventID))
         } completion: {
@@ -45,7 +42,7 @@ struct RepairSession {
 
     func inquire<Output: Sendable>(
         knowing answers: [[UInt8]: ExamineRelativeResponse] = [:], round: Int = 0,
-        _ query: @escaping @Sendable (inout RepairPlanner, RunSearch) throws(StorageError) -> Output,
+        _ query: @escaping @Sendable (RepairPlanner) throws(StorageError) -> Output,
         completion: @escaping (Output) -> Void
     ) {
         guard round <= Self.inquiryRoundCountMax else {
@@ -53,9 +50,9 @@ struct RepairSession {
         }
         VisibilityCalls(workflows: workflows).search(FilterSyntax(), in: namespace, for: call) {
             [options, request] search, _ throws(StorageError) -> (Output, [ExamineRelativeRequest]) in
-            var planner = RepairPlanner(search, options, request: request)
-            planner.relatives.answers = answers
-            return (try query(&planner, search), planner.relatives.questions)
+            let planner = RepairPlanner(search, options, request: request)
+            planner.family.answers = answers
+            return (try query(planner), planner.family.questions)
         } completion: { output, questions in
             guard !questions.isEmpty else { return completion(output) }
             ask(questions[...], knowing: answers) {
@@ -142,31 +139,6 @@ struct RepairSession {
                 call.fail(isLost ? .unavailable : status.code, "workflow '\(workflowID)': \(status.message)")
             }
         }
-    }
-}
-
-/// What a planner knows, and has yet to learn, of runs in other shards.
-struct RemoteRelatives {
-    /// The obstacle of a plan with open questions.
-    static let obstacle = "The workflow has a child or a parent in another group, which has not been asked yet."
-
-    let namespace: String
-    let range: HashRange
-    /// By the encoded question.
-    var answers: [[UInt8]: ExamineRelativeResponse] = [:]
-    private(set) var questions: [ExamineRelativeRequest] = []
-
-    init(in namespace: String, range: HashRange) { (self.namespace, self.range) = (namespace, range) }
-
-    func owns(_ workflowID: String) -> Bool {
-        range.isWhole || range.contains(StableHash.workflow(workflowID, in: namespace))
-    }
-
-    /// Returns nil for a question that has yet to be asked.
-    mutating func answer(to question: ExamineRelativeRequest) -> ExamineRelativeResponse? {
-        let answer = answers[question.encoded()]
-        if answer == nil { questions.append(question) }
-        return answer
     }
 }
 

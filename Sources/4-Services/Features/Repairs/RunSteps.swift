@@ -33,7 +33,15 @@ struct RunStep {
     /// The step may have had its effect, although no worker has reported its result.
     var isInDoubt = false
     var allowsRetries = true
-    var hasHeartbeatTimeout = false
+    var wasRetried = false
+    /// The step, its retry policy or an operator has declared the failure final.
+    var isFinalFailure = false
+    /// It has said that it has not acted. After any other failure, only the answer may have been lost.
+    var wasRefused = false
+    /// Of a compensation: the id of its step. Empty: the SDK could not tell.
+    var undoneKey = ""
+    /// No second run can start this child.
+    var hasSingleUseID = false
     /// An operator had paused the activity when its run ended.
     var isPaused = false
     var progress = ActivityPart.Progress.nothing
@@ -65,10 +73,19 @@ struct RunSteps {
     private(set) var patches: [(text: String, eventID: Int64)] = []
     /// The local activities are those of an SDK that is built on Temporal's core, such as Python's or TypeScript's.
     private(set) var hasCoreMarkers = false
+    private(set) var isOfFunction = false
+    /// It was continued as new.
+    private(set) var hasPredecessor = false
+    /// The run of which a reset or a repair has made this one.
+    private(set) var baseRunID: String?
+    /// The code has failed the workflow, and has said that a retry would not help.
+    private(set) var hasFinalFailure = false
+    let hasTimedOut: Bool
     private var indexes: [Int64: Int] = [:]
 
     /// Precondition: the history is whole.
     init(of run: Execution) {
+        hasTimedOut = run.state.status == .timedOut
         for id in stride(from: 1, through: run.history.count, by: 1) {
             guard let whole = run.history.event(id), let event = whole.attributes else { continue }
             let record = run.isSwiftWorkflow ? whole.checkpoint : nil
@@ -101,6 +118,10 @@ struct RunSteps {
         for index in all.indices where all[index].kind == .activity && all[index].outcome != .completed {
             all[index].progress = run.activities.progress(ofFailed: all[index].eventID, endID: all[index].endID)
             if !all[index].hasEnded { all[index].isInDoubt = true }
+            // Neither the step of a function nor one that no worker has had can have heartbeat details.
+            if all[index].isOfFunction || all[index].startedID == nil && !all[index].isInDoubt {
+                all[index].progress = .nothing
+            }
         }
         for activity in run.activities.unfinished {
             change(activity.scheduledEventID) {
@@ -133,7 +154,9 @@ struct RunSteps {
             add(.activity, step.activityType.name, step.activityID, id)
             change(id) {
                 $0.allowsRetries = step.retryPolicy.map { $0.maximumAttempts != 1 } ?? false
-                $0.hasHeartbeatTimeout = step.heartbeatTimeout.milliseconds > 0
+                guard $0.isCompensation else { return }
+                let undone = (try? Temporal.Payloads(decoding: step.input))?.payloads.first?.metadata["undoes"]
+                $0.undoneKey = String(decoding: undone ?? [], as: UTF8.self)
             }
         case .startChildWorkflowExecutionInitiatedEventAttributes(let step):
             add(.child, step.workflowType.name, step.workflowID, id)
@@ -142,6 +165,7 @@ struct RunSteps {
                 // Field 1 of `Header` is a map, whose entries have their key in field 1.
                 $0.inheritsKeys = NumberedFields(step.header[...]).parts(1).contains { $0.text(1) == "raftoral-keys" }
                 $0.isCancelledByEnd = step.parentClosePolicy == .requestCancel
+                $0.hasSingleUseID = step.workflowIDReusePolicy == .rejectDuplicate
             }
         case .nexusOperationScheduledEventAttributes(let step):
             add(.operation, step.operation, step.service, id)
@@ -150,6 +174,14 @@ struct RunSteps {
         case .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(let step):
             add(.cancellation, step.workflowExecution?.workflowID ?? "", "", id)
         case .markerRecordedEventAttributes(let marker): read(marker, id)
+        case .workflowExecutionStartedEventAttributes(let start):
+            hasPredecessor = !start.continuedExecutionRunID.isEmpty
+        // Field 3 of `WorkflowTaskCompletedMetadata` is the name of the SDK.
+        case .workflowTaskCompletedEventAttributes(let task) where !isOfFunction:
+            isOfFunction = NumberedFields(task.sdkMetadata[...]).text(3).hasPrefix("raftoral-")
+        case .workflowTaskFailedEventAttributes(let task) where task.cause == .resetWorkflow: baseRunID = task.baseRunID
+        case .workflowExecutionFailedEventAttributes(let end):
+            hasFinalFailure = isOfFunction || FailureChain(end.failure).isFinal
         default: return
         }
     }
@@ -176,7 +208,8 @@ struct RunSteps {
 
     private mutating func readProgress(_ event: EventAttributes, _ id: Int64) {
         switch event {
-        case .activityTaskStartedEventAttributes(let step): change(step.scheduledEventID) { $0.startedID = id }
+        case .activityTaskStartedEventAttributes(let step):
+            change(step.scheduledEventID) { ($0.startedID, $0.wasRetried) = (id, step.attempt > 1) }
         case .nexusOperationStartedEventAttributes(let step): change(step.scheduledEventID) { $0.startedID = id }
         case .childWorkflowExecutionStartedEventAttributes(let step):
             change(step.initiatedEventID) { $0.child = step.workflowExecution }
@@ -184,7 +217,14 @@ struct RunSteps {
             change(step.scheduledEventID) { $0.cancelRequestID = id }
         case .nexusOperationCancelRequestedEventAttributes(let step):
             change(step.scheduledEventID) { $0.cancelRequestID = id }
-        case .activityTaskFailedEventAttributes(let step): end(step.scheduledEventID, .failed, id, step.failure)
+        case .activityTaskFailedEventAttributes(let step):
+            end(step.scheduledEventID, .failed, id, step.failure)
+            change(step.scheduledEventID) {
+                $0.isFinalFailure = step.retryState == .nonRetryableFailure
+                $0.wasRefused = $0.isFinalFailure && !$0.wasRetried && $0.failure?.isFinal == true
+                // Its worker has stopped the body, or an operator has failed it after a timeout.
+                $0.isInDoubt = $0.failure?.isInterruption == true
+            }
         case .activityTaskTimedOutEventAttributes(let step):
             end(step.scheduledEventID, .failed, id, step.failure)
             // Between two attempts there is no event of a start, and the timeout has the last failure as its cause.
@@ -206,6 +246,7 @@ struct RunSteps {
             .startChildWorkflowExecutionFailedEventAttributes, .signalExternalWorkflowExecutionFailedEventAttributes,
             .requestCancelExternalWorkflowExecutionFailedEventAttributes:
             end(event.reportedStep, .failed, id)
+            change(event.reportedStep ?? 0) { $0.wasRefused = $0.kind == .signal }
         case .childWorkflowExecutionCanceledEventAttributes: end(event.reportedStep, .unfinished, id)
         case .nexusOperationCancelRequestCompletedEventAttributes, .nexusOperationCancelRequestFailedEventAttributes:
             return
@@ -227,6 +268,7 @@ struct RunSteps {
         change(eventID ?? 0) { step in
             (step.outcome, step.endID) = (outcome, id)
             if !failure.isEmpty { step.failure = FailureChain(failure) }
+            step.isFinalFailure = step.failure?.isFinal == true
         }
     }
 }

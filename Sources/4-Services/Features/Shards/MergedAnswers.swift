@@ -21,13 +21,16 @@ extension SelectBatchRunsResponse: MergedAnswer {
 
 extension PlanBatchRepairResponse: MergedAnswer {
     static func merge(_ shards: [Self]) -> Self {
-        let plans = Array(interleaving: shards.map(\.plans)).prefix(RepairCalls.previewedRunCountMax)
+        let plans = Array(interleaving: shards.map(\.plans)).prefix(BatchRepairCalls.previewedRunCountMax)
         let repairable = plans.filter(\.obstacle.isEmpty)
         var sum = repairable.reduce(into: RepairPlan()) { $0.include($1) }
         sum.close()
+        // A job skips what it cannot repair, so one run that it can is enough to advise it.
+        let advice = (plans.first { $0.advice?.action == Advice.Action.repair.rawValue } ?? plans.first)?.advice
         return Self(
             count: shards.reduce(0) { $0 &+ $1.count }, plans: Array(plans), repairableCount: UInt64(repairable.count),
-            repeatedSteps: sum.repeatedSteps, warnings: sum.warnings, changes: sum.changes)
+            repeatedSteps: sum.repeatedSteps, warnings: sum.warnings, changes: sum.changes,
+            judgesResets: shards.allSatisfy(\.judgesResets), advice: advice)
     }
 }
 

@@ -139,10 +139,8 @@ extension RunIndex {
 }
 
 extension ExecutionState {
-    /// The workflow has failed or timed out, and nobody has reset it.
-    package var hasOpenFailure: Bool {
-        (status == .failed || status == .timedOut) && resetRun == 0 && kind == .workflow
-    }
+    /// The workflow has failed or timed out, and nobody has reset or dismissed it.
+    package var hasOpenFailure: Bool { status != .terminated && isUnresolved && dismissal.isEmpty }
 
     /// As `run_states` has it.
     package var listedEndMilliseconds: Int64 { status == .running ? RunTables.openMilliseconds : closedMilliseconds }

@@ -81,7 +81,9 @@ package struct RunWriter {
             if state.status != .running, state.kind == .workflow { ends.add(state) }
             if state.isImported, !state.isBackdated { try backdateRuns(endedAfter: state, index) }
         }
-        if state.resetRun > 0, old?.hasOpenFailure == true { ends.removeFailure(of: state) }
+        if old?.hasOpenFailure == true, !state.hasOpenFailure, old?.status == state.status {
+            ends.removeFailure(of: state)
+        }
         try waits.write(run, at: index, awaitedMessage: stored.awaitedMessage, wasRunning: former != nil, in: database)
         try Notice.write(stored, after: old, limits, in: database)
         let owner = run?.swift.activeOwner

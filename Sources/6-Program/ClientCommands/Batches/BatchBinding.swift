@@ -7,7 +7,7 @@ extension BatchCommand.Start {
     /// Returns nil for a list of ids, and for a node of an earlier release.
     func selectRuns(_ client: ClusterClient) async throws(ClientFailure) -> SelectBatchRunsResponse? {
         guard id.isEmpty else { return nil }
-        let isReset = action.isRepair || action == .resetToFirstTask || action == .resetToLastTask
+        let isReset = action.isRepair || action.resetTo != nil || action == .dismiss
         let request = SelectBatchRunsRequest(
             namespace: scope.name, query: query, reach: isReset ? .newest : action == .delete ? .all : .running,
             isOfActivities: activities)
@@ -56,4 +56,6 @@ struct BoundPreview<View: Encodable>: Encodable {
 
 struct RunCountView: Encodable {
     let count: Int64
+    /// Of a reset.
+    let plans: [ResetView]?
 }

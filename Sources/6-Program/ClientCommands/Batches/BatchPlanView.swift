@@ -8,6 +8,7 @@ struct BatchPlanView: Encodable {
     var changes: [ChangeView]
     var warnings: [String]
     var plans: [ResetView]
+    var resetTo: String?
 
     init(_ answer: PlanBatchRepairResponse, _ request: PlanBatchRepairRequest) {
         (query, count, repairableCount, warnings) = (
@@ -16,6 +17,7 @@ struct BatchPlanView: Encodable {
         repeatedSteps = answer.repeatedSteps.map(RepeatedStepView.init)
         changes = answer.changes.map(ChangeView.init)
         plans = answer.plans.map(ResetView.init)
+        resetTo = request.resetTo.isEmpty ? nil : request.resetTo
         if !request.allowsRepeats, answer.plans.contains(where: \.needsRepeats) {
             warnings.append("To include the runs that are skipped for a risk, add --allow-repeats.")
         }
@@ -32,7 +34,9 @@ struct BatchPlanView: Encodable {
         guard !plans.isEmpty else { return [] }
         let sample =
             UInt64(plans.count) < count ? "the first \(plans.count) runs (\(count) match)" : "\(plans.count) runs"
-        var lines = ["\(repairableCount) of \(sample) can be retried from the failed step."]
+        var lines = [
+            "\(repairableCount) of \(sample) can be \(resetTo == nil ? "retried from the failed step" : "reset")."
+        ]
         if repairableCount > 0 { lines += changes.flatMap(\.lines) }
         // Those come first that consent would include.
         let skipped = (plans.filter(\.needsRepeats) + plans.filter { !$0.needsRepeats }).compactMap { plan in

@@ -7,7 +7,7 @@ import RaftoralTemporalMessages
 
 extension BatchCommand {
     enum Action: String, Choice {
-        case terminate, cancel, signal, delete, repair, retry, reset
+        case terminate, cancel, signal, delete, repair, retry, reset, dismiss
         case resetToFirstTask = "reset-to-first-task"
         case resetToLastTask = "reset-to-last-task"
         case pauseActivities = "pause-activities"
@@ -21,13 +21,18 @@ extension BatchCommand {
         /// What the job answers to paused steps.
         var answer: String? { [.retrySteps: "retry", .completeSteps: "complete", .failSteps: "fail"][self] }
         var isRepair: Bool { self == .repair || self == .retry || self == .reset }
+        /// The workflow task to which the job resets.
+        var resetTo: String? { [.resetToFirstTask: "first-task", .resetToLastTask: "last-task"][self] }
     }
 
     struct Start: ClientCommand {
+        /// The first workflows of a list that the preview of a batch reset covers.
+        private static let previewedIDCountMax = 20
         static let info = CommandInfo(
             name: "start", summary: "Start a batch job.",
             details: """
                 'repair', also called 'retry' and 'reset', continues each run from its own failed step.
+                'dismiss' takes failed runs off the list of failures.
                 'retry-steps', 'complete-steps' and 'fail-steps' answer the paused steps of running workflows. Examples:
                   raftoral batch start repair -q "ExecutionStatus = 'Failed'" --dry-run
                   raftoral batch start cancel -q "WorkflowType = 'Import'" --reason old --yes
@@ -71,7 +76,11 @@ extension BatchCommand {
             if activityType == "" { throw UsageError("--activity-type is empty. Omit it to select all types.") }
             try allow("--activities", activities, for: .terminate, .cancel, .delete)
             try allow("--signal or --input", !signal.isEmpty || arguments.isGiven, for: .signal)
-            try allow("--allow-repeats, --decide-again or --step", repair.isGiven, for: .repair, .retry, .reset)
+            try allow(
+                "--decide-again or --step", repair.decideAgain || !repair.step.isEmpty, for: .repair, .retry, .reset)
+            try allow(
+                "--allow-repeats", repair.allowRepeats, for: .repair, .retry, .reset, .resetToFirstTask,
+                .resetToLastTask)
             try allow("--keep-paused", keepPaused, for: .resetActivities)
             try allow(
                 "--activity-type", activityType != nil, for: .pauseActivities, .unpauseActivities, .resetActivities,
@@ -97,7 +106,21 @@ extension BatchCommand {
             guard yes, !dryRun else { return try await preview(client) }
             let job = job ?? UUID().uuidString.lowercased()
             let binding = try await binding(client)
-            if let operation = try operation() {
+            if let resetTo = action.resetTo, let plan = try await planReset(client) {
+                try confirm(plan)
+                try await client.start(
+                    job: job,
+                    StartBatchResetRequest(
+                        namespace: scope.name, query: query + binding, workflowIDs: id, resetTo: resetTo,
+                        allowsRepeats: repair.allowRepeats, jobID: job, reason: reason, identity: "raftoral",
+                        runsPerSecond: Double(rate ?? 0)))
+            } else if action == .dismiss {
+                try await client.start(
+                    job: job,
+                    StartBatchDismissalRequest(
+                        namespace: scope.name, query: try await filter(client) + binding, jobID: job, reason: reason,
+                        identity: "raftoral", runsPerSecond: Double(rate ?? 0)))
+            } else if let operation = try operation() {
                 try await client.start(
                     job: job,
                     Temporal.StartBatchOperationRequest(
@@ -115,12 +138,7 @@ extension BatchCommand {
                         reason: reason, identity: "raftoral", runsPerSecond: Double(rate ?? 0)))
             } else if action.isRepair {
                 let plan = try await planRepair(client)
-                if options.output == .table { plan.lines.forEach(Console.show) }
-                // With --job, this may repeat a command whose job has already retried the other runs.
-                if plan.skipsAll, self.job == nil {
-                    throw ClientFailure(
-                        "None of the runs can be retried, so no job was started. --dry-run shows the reasons.")
-                }
+                try confirm(plan)
                 try await client.start(
                     job: job,
                     StartBatchRepairRequest(
@@ -139,6 +157,13 @@ extension BatchCommand {
                         reason: reason, identity: "raftoral", runsPerSecond: Double(rate ?? 0)))
             }
             try await client.show(job: job, in: scope, waits: wait)
+        }
+
+        private func confirm(_ plan: BatchPlanView) throws(ClientFailure) {
+            if options.output == .table { plan.lines.forEach(Console.show) }
+            // With --job, this may repeat a command whose job has already retried the other runs.
+            guard plan.skipsAll, job == nil, action.isRepair || id.count <= Self.previewedIDCountMax else { return }
+            throw ClientFailure("None of the runs can be retried, so no job was started. --dry-run shows the reasons.")
         }
 
         private func preview(_ client: ClusterClient) async throws(ClientFailure) {
@@ -160,11 +185,13 @@ extension BatchCommand {
                 } else {
                     count = id.isEmpty ? try await matchCount(client) : Int64(Set(id).count)
                 }
+                let plan = try await planReset(client)
+                if options.output == .table { plan?.lines.forEach(Console.show) }
                 if dryRun, options.output == .json {
-                    Console.json(BoundPreview(view: RunCountView(count: count), expect: code))
+                    Console.json(BoundPreview(view: RunCountView(count: count, plans: plan?.plans), expect: code))
                 }
             }
-            let noun = action == .resetToFirstTask || action == .resetToLastTask ? "workflow" : "run"
+            let noun = action.resetTo != nil ? "workflow" : "run"
             let sentence = "\(count) \(noun)\(count == 1 ? " matches" : "s match"), and nothing was done."
             let hint = code.map { "With --expect \($0), the job starts only if the same runs match." }
             guard dryRun else {
@@ -196,6 +223,24 @@ extension BatchCommand {
             return BatchPlanView(answer, request)
         }
 
+        /// Nil: the job is no reset, or the cluster has an earlier release, whose jobs reset without a verdict.
+        private func planReset(_ client: ClusterClient) async throws(ClientFailure) -> BatchPlanView? {
+            guard let resetTo = action.resetTo else { return nil }
+            let ids = id.prefix(Self.previewedIDCountMax).map {
+                "'\($0.replacing("\\", with: "\\\\").replacing("'", with: "\\'"))'"
+            }
+            let request = PlanBatchRepairRequest(
+                namespace: scope.name, query: id.isEmpty ? query : "WorkflowId IN (\(ids.joined(separator: ", ")))",
+                allowsRepeats: repair.allowRepeats, resetTo: resetTo)
+            do throws(ClientFailure) {
+                let answer = try await client.call(request)
+                return answer.judgesResets ? BatchPlanView(answer, request) : nil
+            } catch {
+                guard error.code == .unimplemented else { throw error }
+                return nil
+            }
+        }
+
         /// Raftoral's own jobs take a filter, and no list of ids.
         private func filter(_ client: ClusterClient) async throws(ClientFailure) -> String {
             var runs: [String] = []
@@ -218,7 +263,8 @@ extension BatchCommand {
             case .delete: return .deletionOperation(.init(identity: identity))
             case .resetToFirstTask: return .resetOperation(.init(resetType: .firstWorkflowTask, identity: identity))
             case .resetToLastTask: return .resetOperation(.init(resetType: .lastWorkflowTask, identity: identity))
-            case .repair, .retry, .reset, .pauseActivities, .retrySteps, .completeSteps, .failSteps: return nil
+            case .repair, .retry, .reset, .dismiss, .pauseActivities, .retrySteps, .completeSteps, .failSteps:
+                return nil
             case .unpauseActivities:
                 return .unpauseActivitiesOperation(
                     .init(identity: identity, activity: type.isEmpty ? .matchAll(true) : .type(type)))

@@ -3,7 +3,9 @@ import RaftoralMessages
 
 /// The choices of a repair, for one workflow or for a batch job.
 struct RepairFlags: ArgumentGroup {
-    @Flag(help: "Repair in spite of the risks that the preview names, such as completed steps that may run again.")
+    @Flag(
+        help:
+            "Repair or reset in spite of the risks that the preview names, such as completed steps that may run again.")
     var allowRepeats = false
     @Flag(
         help: "Let the workflow code begin the failed steps again, so that a fix of their arguments or options applies."
@@ -12,8 +14,6 @@ struct RepairFlags: ArgumentGroup {
     @Option(
         help: "Also retry the failed steps with this name or event id, and keep the steps after them. May be repeated.")
     var step: [String] = []
-
-    var isGiven: Bool { allowRepeats || decideAgain || !step.isEmpty }
 
     /// A node of release 0.4.0 lists no changes. It would ignore these flags, and repeat steps without asking.
     static func requireCurrentRelease(_ changes: [RepairChange]) throws(ClientFailure) {
@@ -83,4 +83,10 @@ struct RepeatedStepView: Encodable {
         let words = [kind, name, count > 1 ? "×\(count)" : "", outcome.isEmpty ? "" : "(\(outcome))"]
         return "  " + words.filter { !$0.isEmpty }.joined(separator: " ")
     }
+}
+
+extension Advice {
+    /// The cluster's advice, with the user's way to follow it.
+    /// - Parameter commands: by action.
+    func sentence(_ commands: [String: String]) -> String { commands[action].map { "\(text): \($0)" } ?? text }
 }

@@ -33,7 +33,7 @@ extension WorkflowCommands {
             showValues(answer)
             if summary.status.isEnded { showOutcome(answer, failure) }
             if let failure, !failure.query.isEmpty, failure.resetRunID.isEmpty {
-                Console.show("  → \(await advice(onFailureOf: run, client))")
+                if let advice = await advice(onFailureOf: run, client) { Console.show("  → \(advice)") }
                 for line in failure.adviceToPause(in: target.scope.name) { Console.show("  → \(line)") }
             }
             section(CallView.header, calls.map(\.row))
@@ -117,13 +117,17 @@ extension WorkflowCommands {
             )
             guard let failure else { return }
             if !failure.step.isEmpty { Console.show("  \(failure.summary)") }
+            if !failure.dismissal.isEmpty { Console.show("dismissed: \(failure.dismissal)") }
         }
 
-        /// A repair refuses a saga that has compensated, and says what to do instead.
-        private func advice(onFailureOf run: Temporal.WorkflowExecution, _ client: ClusterClient) async -> String {
+        /// Nil: the node cannot tell now, or runs an earlier release.
+        private func advice(onFailureOf run: Temporal.WorkflowExecution, _ client: ClusterClient) async -> String? {
             let request = PlanRepairRequest(namespace: target.namespace, workflowID: target.id, run: run.runID)
-            if let plan = try? await client.call(request), plan.hasCompensated { return plan.obstacle }
-            return "Fix the cause, then retry from the failed step: \(target.command("repair"))"
+            let start = shellCommand("workflow start" + typedConnectionFlags(), in: target.scope.name)
+            return (try? await client.call(request))?.advice?.sentence([
+                "repair": target.command("repair"), "dismiss": target.command("dismiss"),
+                "copy": "\(start) --like=\(target.id.shellQuoted) --id-reuse allow-duplicate-failed-only",
+            ])
         }
 
         private func showSteps(_ answer: DescribeWorkflowResponse) {

@@ -109,15 +109,15 @@ extension WorkflowCommands {
 
         private func refusal(_ plan: RepairPlan) -> ClientFailure {
             let failure = ClientFailure(plan.obstacle)
-            guard isRepair, !plan.hasCompensated else { return failure }
             if plan.needsRepeats, !repair.allowRepeats {
                 let advice = failure.adding("To accept all of that, add --allow-repeats.")
-                guard repair.step.isEmpty, plan.changes.contains(where: { $0.effect == "forgotten" }) else {
+                guard isRepair, repair.step.isEmpty, plan.changes.contains(where: { $0.effect == "forgotten" }) else {
                     return advice
                 }
                 return advice.adding(
                     "If the later steps are other branches, and no compensations, preview --step NAME.")
             }
+            guard isRepair, !plan.hasCompensated else { return failure }
             return failure.adding(
                 "To choose a point yourself, give --event or --to. The events: \(target.command("history"))")
         }

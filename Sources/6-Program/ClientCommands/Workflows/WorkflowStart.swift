@@ -56,6 +56,7 @@ extension WorkflowCommands {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = try await makeRequest(client)
+            let verdict = try await judgeCopy(client)
             let started: Started
             do throws(ClientFailure) {
                 if isPlainSwift {
@@ -67,6 +68,9 @@ extension WorkflowCommands {
                 throw explained(error)
             }
             if !wait || options.output == .table { client.report(started, started.line) }
+            if let original = verdict?.plan, verdict?.shouldDismiss == true {
+                try await dismiss(original, as: started.workflowID, client)
+            }
             guard wait else { return }
             let run = try await client.resolve(
                 started.runID ?? started.runUUID, of: started.workflowID, in: scope.namespace)
@@ -120,11 +124,49 @@ extension WorkflowCommands {
                 throw ClientFailure(
                     "The history of '\(workflow)' has no start event. Give --type and --input instead of --like.")
             }
-            // A later run may have done what the chosen one has undone.
-            let newest = likeRun == nil ? [] : [Temporal.WorkflowExecution(workflowID: workflow)]
-            var check = CopyCheck(client, scope, allowsRepeats: allowRepeats)
-            try await check.check([run] + newest, keepsID: id.isEmpty || id == workflow)
             return request
+        }
+
+        /// Nil: this is no copy, or a node of an earlier release cannot judge it and the user has consented.
+        private func judgeCopy(_ client: ClusterClient) async throws(ClientFailure) -> PlanCopyResponse? {
+            guard let like else { return nil }
+            let verdict: PlanCopyResponse
+            do {
+                verdict = try await client.call(
+                    PlanCopyRequest(
+                        namespace: scope.namespace, workflowID: like, run: likeRun ?? "", allowsRepeats: allowRepeats,
+                        newWorkflowID: id))
+            } catch {
+                guard error.code == .unimplemented else { throw error }
+                guard !allowRepeats else { return nil }
+                throw ClientFailure("The node runs an older release, which cannot tell whether a copy repeats a step.")
+                    .adding("Upgrade the cluster, or use the command of that release.")
+            }
+            let plan = verdict.plan ?? RepairPlan()
+            guard plan.obstacle.isEmpty else {
+                guard plan.needsRepeats else { throw ClientFailure(plan.obstacle) }
+                let failure = ClientFailure(
+                    "The function was not started again, because an effect could repeat or be missing.")
+                throw (plan.risks + plan.warnings).reduce(failure) { $0.adding($1) }
+                    .adding("If all of that is harmless, or you have undone the steps by hand, add --allow-repeats.")
+            }
+            for warning in plan.warnings { Console.error("▲ \(warning.escapingControls())") }
+            return verdict
+        }
+
+        /// Otherwise the next job for its failure group would do the same work.
+        private func dismiss(_ original: RepairPlan, as copy: String, _ client: ClusterClient)
+            async throws(ClientFailure)
+        {
+            let request = DismissFailureRequest(
+                namespace: scope.namespace, workflowID: original.workflowID, runUUID: original.runID,
+                reason: "started again as \(copy.shortened(to: 200))")
+            do { try await client.write(request) } catch {
+                let command = shellCommand(
+                    "workflow dismiss" + typedConnectionFlags(), in: scope.name, about: original.workflowID)
+                throw error.adding(
+                    "The copy has started, but a repair could still run the original. Prevent that: \(command)")
+            }
         }
 
         private func startSwift(_ request: Temporal.StartWorkflowExecutionRequest, _ client: ClusterClient)

@@ -27,7 +27,8 @@ final class Settlement {
         scheduleIDs = plan.firstSteps(of: "createSchedule").map(\.cast.scheduleID)
         namespaceSteps = plan.firstSteps(of: "useNamespace")
         limitedJobIDs = plan.steps.filter {
-            $0.words[0] == "batch" && $0[1] == "repair" && plan.part(of: $0.cast).has("limit", "changeLimit")
+            ($0.words[0] == "batch" && $0[1] == "repair" || $0.words[0] == "judgedJob")
+                && plan.part(of: $0.cast).has("limit", "changeLimit")
         }.map(\.tag)
     }
 

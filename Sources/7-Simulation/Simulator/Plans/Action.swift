@@ -41,7 +41,8 @@ struct Action: Sendable {
     var fits: @Sendable (Plan) -> Bool = { _ in true }
 
     static let all: [Action] = [
-        ofWorkflows, ofOperators, ofSchedules, ofActivities, ofAnswers, ofNexus, ofNamespaces, ofDeployments,
+        ofWorkflows, ofOperators, ofVerdicts, ofSchedules, ofActivities, ofAnswers, ofNexus, ofNamespaces,
+        ofDeployments,
         ofTransfers,
         ofVariables, ofFaults, ofClusters,
     ].flatMap { $0 }

@@ -1,0 +1,43 @@
+// Dismissing failures that need no retry: of one run, and of a group.
+import { identity, REASON, runCommand, shortId } from "./actions.js";
+import { Lookup, openJob, scope, selectRuns, within } from "./batch-dialog.js";
+import { command, openAction, send } from "./dialog.js";
+import { h } from "./dom.js";
+import { int, plural } from "./format.js";
+
+const EFFECT = "leaves the list of failures, and keeps its history. To run it again then needs consent.";
+
+/** @param {Execution} run */
+export const dismiss = (run) => openAction({
+  title: `Dismiss the failure of ${shortId(run)}`,
+  text: `The run ${EFFECT}`,
+  verb: "Dismiss",
+  fields: [REASON],
+  command: ({ reason }) => runCommand("dismiss", run, { reason }),
+  async perform({ reason }) {
+    await send("DismissFailure", { workflowId: run.workflowId, runUuid: run.runId, reason });
+    return "The failure was dismissed.";
+  },
+});
+
+/** @param {string} query @param {string} namespace */
+export function dismissMany(query, namespace) {
+  const selections = new Lookup(() => selectRuns(query, namespace, "BATCH_REACH_NEWEST"));
+  const selected = () => selections.get({}).answer;
+  return openAction({
+    title: "Dismiss these failures",
+    text: `Each run ${EFFECT}`,
+    verb: "Dismiss",
+    isFinal: true,
+    namespace,
+    fields: [REASON],
+    preview: () => selections.get({}).status ?? h("div.plan", scope(plural(selected()?.count, "workflow"), namespace)),
+    isReady: () => int(selected()?.count) > 0,
+    command: ({ reason }) => command("raftoral batch start",
+      { query, reason, expect: selected()?.digest, yes: true, namespace }, "dismiss"),
+    async perform({ reason }, jobId) {
+      await send("StartBatchDismissal", { namespace, query: within(query, selected()), jobId, reason, identity });
+      return openJob(jobId, namespace);
+    },
+  });
+}

@@ -1,0 +1,44 @@
+import RaftoralBase
+import RaftoralEngineMessages
+import RaftoralTemporalMessages
+
+// What people decide about a run after it has ended without a result. The history is closed by then, so the state has it, and the
+// verdict on running it again reads it there. A split and a move keep it, and the run of a reset begins without it.
+
+extension ExecutionState {
+    /// A repair could continue the run.
+    package var isUnresolved: Bool {
+        (status == .failed || status == .timedOut || status == .terminated) && resetRun == 0 && kind == .workflow
+    }
+
+    package var isCalledOff: Bool { isCancelledAfterEnd || !dismissal.isEmpty }
+}
+
+extension ResetPart {
+    /// The caller hears that its request has succeeded, so no repair may ignore it.
+    func noteCancellation(afterEndIn engine: ExecutionMachine, _ change: inout Change) {
+        guard engine.rules.decidesAboutEndedRuns, run.state.isUnresolved, !run.state.isCancelledAfterEnd else { return }
+        engine.update(run, &change) { run, _ in run.state.isCancelledAfterEnd = true }
+    }
+}
+
+extension ExecutionCommand.DismissFailure: EngineCommand {
+    /// The reason of a dismissal, as far as the run keeps it.
+    private static let dismissalByteCountMax = 300
+
+    static var requiredLevel: UInt32 { Version.applicationsLevel }
+    var runTarget: Target { Target(execution) }
+    var traits: CommandTraits { .isJobStep }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let run = try engine.find(execution)
+        guard run.state.dismissal.isEmpty else { return .done }
+        guard run.state.isUnresolved else {
+            let state = run.isRunning ? "is running: cancel it instead" : "has not failed, or was reset since"
+            throw .precondition("workflow '\(run.request.workflowID)' has no failure to dismiss, because it \(state)")
+        }
+        let text = reason.isEmpty ? "no reason was given" : reason.shortened(to: Self.dismissalByteCountMax)
+        engine.update(run, &change) { run, _ in run.state.dismissal = text }
+        return .done
+    }
+}

@@ -1,0 +1,168 @@
+import RaftoralEngine
+import RaftoralMessages
+
+/// Judges a new start with the input of a run. All its steps get new keys, so nothing of the family may still be in effect.
+///
+/// Only durable functions and their children count: the histories of other workflows do not say what is undone.
+struct CopyPlanner {
+    /// Histories that the verdict on a copy reads. A function with more failed descendants and resets needs consent.
+    static let checkedHistoryCountMax = 1_000
+
+    let family: Family
+
+    func plan(_ run: Execution, keepsID: Bool = true) throws -> RepairPlan {
+        var plan = RepairPlan(workflowID: run.request.workflowID, runID: run.state.runID)
+        let steps = try add(run, to: &plan)
+        // A later run may have done what the chosen one has undone.
+        let newest = try family.run(of: run.request.workflowID) ?? run
+        if newest.id != run.id { try add(newest, to: &plan) }
+        if newest.isRunning, !keepsID {
+            plan.add(warnings: ["The original is still running, and a copy does its work a second time."])
+        }
+        func list(_ effect: RepairEffect, _ title: (RepeatedStep) -> String) -> String? {
+            let titles = Set(plan.items(effect).map(title)).ordered()
+            return titles.isEmpty
+                ? nil : (titles.prefix(10) + (titles.count > 10 ? ["others"] : [])).joined(separator: ", ")
+        }
+        let compensations = list(.compensated, \.name)
+        if let acted = list(
+            .forgotten, { "\($0.kind) \($0.name)\($0.outcome == "failed" ? " (failed, but may have acted)" : "")" })
+        {
+            let advice =
+                [run, newest].contains { $0.state.status == .completed }
+                ? "The workflow has completed, so it needs no new start."
+                : compensations.map {
+                    "These compensations have run: \($0). Check whether they have undone those steps."
+                }
+                    ?? "A repair would keep their keys: preview it, if the run has failed or was stopped."
+            plan.doubt(
+                .actsOnce, "These may still be in effect, and would run again with new keys: \(acted). \(advice)")
+        }
+        if let messages = list(.lost, { "\($0.kind) \($0.name)" }) {
+            plan.doubt(.sameInput, "The new run would get the first input, without these messages: \(messages).")
+        }
+        if let undone = list(.undone, \.name) { plan.add(warnings: ["These steps count as undone: \(undone)."]) }
+        guard steps.isOfFunction else { return plan }
+        plan.checkWanted(newest)
+        if let parent = run.state.parent?.execution.workflowID {
+            plan.doubt(
+                .unhandled,
+                "The run is a child of '\(parent)', which may have compensated for it, and would not get its result.")
+        }
+        // Its input may stand for earlier work, such as the receipt of a charge that has been refunded since.
+        if steps.hasPredecessor, compensations != nil {
+            plan.doubt(.notUndone, "The run continues an earlier run, whose steps its saga may have undone.")
+        }
+        if !keepsID { plan.doubt(.wanted, "Under another id, nothing keeps two copies from running side by side.") }
+        return plan
+    }
+
+    /// What the newest run of a child has left in effect.
+    /// - Parameter title: the type of the child if it counts, and else empty.
+    func effects(ofChild id: String, title: String, level: Int) throws -> RepairPlan {
+        var plan = RepairPlan()
+        guard family.owns(id) else {
+            let question = ExamineRelativeRequest(workflowID: id, level: UInt32(level), isForCopy: true, title: title)
+            return family.ask(question)?.plan ?? plan
+        }
+        let run = try family.run(of: id)
+        let steps = try run.map { try add($0, counts: !title.isEmpty, level: level, to: &plan) }
+        let isWholeFailure =
+            run.map { ![.running, .completed, .continuedAsNew].contains($0.state.status) } == true
+            && steps?.hasPredecessor == false
+        guard !title.isEmpty, !isWholeFailure else { return plan }
+        plan.changes.removeAll { $0.effect == RepairEffect.forgotten.rawValue }
+        plan.add(.forgotten, RepeatedStep(kind: "child", name: title, count: 1))
+        return plan
+    }
+
+    private var hasRoom: Bool { family.runCount < Self.checkedHistoryCountMax && !family.isTooLarge }
+
+    @discardableResult
+    private func add(_ run: Execution, counts: Bool = false, level: Int = 0, to plan: inout RepairPlan) throws
+        -> RunSteps
+    {
+        let (id, own) = (run.request.workflowID, try read(run))
+        if let step = own.all.first(where: { $0.isCompensation && $0.outcome != .completed }) {
+            plan.refuse(
+                "The compensation '\(step.name)' of '\(id)' has not completed, so a new start would repeat a step that is "
+                    + "still in effect. Let it finish, or retry it. If you have undone the step by hand, start the workflow by its type."
+            )
+        }
+        var (next, counts): (RunSteps?, Bool) = (own, counts)
+        var undoers: [String: String] = [:]
+        var children: [String: String] = [:]
+        // A reset forgets steps, but does not undo them. It keeps their keys, so a later compensation counts for them.
+        while let steps = next {
+            counts = counts || steps.isOfFunction
+            for step in steps.all where step.isCompensation && step.outcome == .completed {
+                plan.add(.compensated, step)
+                undoers[step.undoneKey] = step.name
+            }
+            if counts { add(steps, undoers, to: &plan) }
+            for step in steps.all where step.outcome != .completed {
+                if let child = step.child { children[child.workflowID] = counts ? step.name : "" }
+            }
+            guard let baseID = steps.baseRunID else { break }
+            next = try hasRoom ? family.run(baseID, of: id).map { try read($0) } : nil
+            if next == nil, counts {
+                plan.add(.forgotten, RepeatedStep(kind: "unknown steps", name: "before a reset", count: 1))
+            }
+        }
+        var rest = children.ordered { $0.key < $1.key }[...]
+        while hasRoom, level < RepairPlanner.repairedLevelCountMax, let (child, title) = rest.popFirst() {
+            let effects = try effects(ofChild: child, title: title, level: level + 1)
+            plan.include(effects)
+            plan.add(risks: effects.risks, against: effects.brokenConditions)
+            if !effects.obstacle.isEmpty { plan.refuse(effects.obstacle) }
+        }
+        if counts, !rest.isEmpty {
+            plan.add(.forgotten, RepeatedStep(kind: "\(rest.count)", name: "unchecked children", count: 1))
+        }
+        return own
+    }
+
+    /// - Parameter undoers: the names of completed compensations, by the ids of their steps.
+    private func add(_ steps: RunSteps, _ undoers: [String: String], to plan: inout RepairPlan) {
+        // The step of `ctx.now()` has no effect.
+        for step in steps.all
+        where !step.isCompensation && !step.wasRefused && !(step.isOfFunction && step.name == "now") {
+            if step.hasSingleUseID {
+                plan.doubt(
+                    .actsOnce,
+                    "The copy fails if it starts a child with a used id: \(step.key). Deploy the option reuse first.")
+            }
+            if step.kind == .activity, let undoer = undoers[step.key] {
+                plan.add(.undone, RepeatedStep(kind: "step", name: "\(step.name) (by \(undoer))", count: 1))
+            } else if step.kind != .cancellation, step.kind != .child || step.outcome == .completed {
+                let kind = step.kind == .activity ? "step" : step.kind == .child ? "child" : step.kind.rawValue
+                plan.add(
+                    .forgotten, RepeatedStep(kind: kind, name: step.name, outcome: step.outcome.rawValue, count: 1))
+            }
+        }
+        for signal in steps.timeline.signals {
+            plan.add(.lost, RepeatedStep(kind: "signal", name: signal.name, count: 1))
+        }
+        for update in steps.timeline.updates where update.acceptedID != nil {
+            plan.add(.lost, RepeatedStep(kind: "update", name: update.name, count: 1))
+        }
+    }
+
+    private func read(_ run: Execution) throws -> RunSteps {
+        family.runCount += 1
+        return RunSteps(of: try family.withHistory(run))
+    }
+}
+
+extension RepairPlan {
+    /// What people have decided about the run since its end.
+    /// - Parameter onlyCompensates: that is what a cancellation asks for.
+    mutating func checkWanted(_ run: Execution, onlyCompensates: Bool = false) {
+        if !run.state.dismissal.isEmpty {
+            doubt(.wanted, "The failure was dismissed: \(run.state.dismissal.inQuotes).")
+        }
+        if run.state.isCancelledAfterEnd, !onlyCompensates {
+            doubt(.wanted, "The workflow was asked to cancel after it had ended.")
+        }
+    }
+}

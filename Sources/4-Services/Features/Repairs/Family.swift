@@ -1,0 +1,74 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralStorage
+import RaftoralWorkflows
+
+/// Reads the runs for one verdict, on a thread of the store, and notes what it has to ask other shards.
+final class Family {
+    /// The obstacle of a plan with open questions.
+    static let obstacle = "The workflow has a child or a parent in another group, which has not been asked yet."
+
+    let search: RunSearch
+    let reader: RunReader
+    /// By the encoded question.
+    var answers: [[UInt8]: ExamineRelativeResponse] = [:]
+    private(set) var questions: [ExamineRelativeRequest] = []
+    /// The runs that were examined, and the size of the histories that were read.
+    var runCount = 0
+    private(set) var byteCount = 0
+    var isTooLarge: Bool {
+        runCount > RepairPlanner.repairedRunCountMax || byteCount > RepairPlanner.repairedByteCountMax
+    }
+
+    init(_ search: RunSearch) {
+        self.search = search
+        reader = RunReader(search.database, group: search.scope.group)
+    }
+
+    func owns(_ workflowID: String) -> Bool {
+        search.scope.range.isWhole
+            || search.scope.range.contains(StableHash.workflow(workflowID, in: search.scope.name))
+    }
+
+    /// Without its events. An empty id stands for the newest run.
+    func run(_ id: String = "", of workflowID: String) throws(StorageError) -> Execution? {
+        try reader.workflow(workflowID, run: id, in: search.scope.namespace.namespace)
+    }
+
+    /// Nil also for a run that has expired, or has moved to another shard.
+    func listedRun(_ id: String, of workflowID: String) throws(StorageError) -> Execution? {
+        try run(id, of: workflowID).flatMap {
+            $0.state.listedEndMilliseconds >= search.scope.expiryMilliseconds && owns($0.request.workflowID) ? $0 : nil
+        }
+    }
+
+    func withHistory(_ run: Execution) throws -> Execution {
+        guard let whole = try reader.run(run.id.index) else { throw RepairObstacle("The run has been deleted.") }
+        byteCount += whole.history.byteCount
+        return whole
+    }
+
+    /// Returns nil until the shard of the relative has answered.
+    func ask(_ asked: ExamineRelativeRequest) -> ExamineRelativeResponse? {
+        var question = asked
+        question.namespace = search.scope.name
+        guard let answer = answers[question.encoded()] else {
+            questions.append(question)
+            return nil
+        }
+        runCount += answer.isTooLarge ? RepairPlanner.repairedRunCountMax + 1 : Int(answer.runCount)
+        byteCount += Int(answer.byteCount)
+        return answer
+    }
+
+    /// Whether the schedule of this ended run has had another one since. Those in other shards are unknown, so they count.
+    func isOvertaken(_ run: Execution) throws(StorageError) -> Bool {
+        let later: SQL = """
+            SELECT \(search.scope.range.isWhole ? 0 : 1) OR EXISTS (SELECT 1 FROM run_attributes AS b INDEXED BY attributes_by_value
+            WHERE b.namespace = a.namespace AND b.name = a.name AND b.form = a.form AND b.value = a.value AND b.closed_ms > a.closed_ms)
+            FROM run_attributes AS a WHERE a.run = \(.index(run.id.index)) AND a.name = 'TemporalScheduledById'
+            """
+        return try search.database.first(later.text, later.values) { $0.integer(0) } == 1
+    }
+}

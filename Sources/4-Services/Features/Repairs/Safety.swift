@@ -1,0 +1,98 @@
+import RaftoralMessages
+
+/// Running again is safe if these hold for the whole family of a run. The same ones judge a repair, a reset and a copy.
+enum SafetyCondition: String {
+    /// Each step that runs again has not acted, or keeps its key and its progress.
+    case actsOnce
+    /// No code has reacted to the failure.
+    case unhandled
+    /// No compensation has undone what the new run counts as done.
+    case notUndone
+    /// Nobody has called the work off, and no other run has taken its place.
+    case wanted
+    /// Messages and timers reach the new run as they reached the old one.
+    case sameInput
+}
+
+extension RepairPlan {
+    /// Notes what speaks against a condition.
+    /// - Parameter hasConsent: the operator has asked for exactly this, so it is only a warning.
+    mutating func doubt(_ condition: SafetyCondition, _ evidence: String, hasConsent: Bool = false) {
+        if hasConsent { add(warnings: [evidence]) } else { add(risks: [evidence], against: [condition.rawValue]) }
+    }
+
+    /// The conditions that also bind the repair of a single child. The others are only about what runs again.
+    var leavesChildrenFree: Bool {
+        let binding: [SafetyCondition] = [.unhandled, .notUndone, .wanted]
+        return obstacle.isEmpty && compensationNotice == nil
+            && !binding.contains { brokenConditions.contains($0.rawValue) }
+    }
+
+    /// Nil unless a saga has compensated, in the run or in a child.
+    var compensationNotice: String? {
+        items(.compensated).first.map {
+            "A saga has compensated with the \($0.kind) \($0.name). The new run would count undone steps as done, "
+                + "or repeat them with keys that may be blocked."
+        }
+    }
+
+    /// No consent removes this obstacle.
+    mutating func refuse(_ reason: String) {
+        obstacle = reason
+        needsRepeats = false
+    }
+
+    /// That a saga has compensated is no risk of a repair, but certain.
+    /// - Parameter copy: the verdict on a new start. Nil: the run has not ended.
+    mutating func refuseCompensated(copy: RepairPlan?) {
+        var way = copy.map { "A new start is not safe either. \($0.doubts)" } ?? "Deploy the former code instead."
+        if items(.compensated).contains(where: { $0.outcome == RunStep.Outcome.unfinished.rawValue }) {
+            way =
+                "Let the saga finish, by a repair without --step. If its code has changed, deploy the former code instead, and reset an ended run with --to last-task."
+        } else if copy?.isSafe == true {
+            way = "A new start is safe: 'raftoral workflow start --like ID --id-reuse allow-duplicate-failed-only'."
+        }
+        refuse("\(compensationNotice ?? "") \(way)")
+    }
+
+    var isSafe: Bool { doubts.isEmpty }
+
+    /// All that speaks against the plan.
+    var doubts: String {
+        guard obstacle.isEmpty || needsRepeats else { return obstacle }
+        return risks.prefix(3).joined(separator: " ") + (risks.count > 3 ? " There are further risks." : "")
+    }
+
+    mutating func decide(allowsRepeats: Bool) {
+        guard obstacle.isEmpty, !risks.isEmpty else { return }
+        if allowsRepeats {
+            warnings = risks + warnings
+        } else {
+            obstacle = "\(doubts) If that is harmless, allow repeats."
+        }
+    }
+}
+
+extension Advice {
+    enum Action: String { case repair, copy, dismiss }
+
+    init(_ action: Action?, _ text: String) { self.init(action: action?.rawValue ?? "", text: text) }
+
+    /// - Parameter plan: of a repair.
+    /// - Parameter mayCopy: a new start is safe.
+    init(on plan: RepairPlan, hasEnded: Bool, mayCopy: Bool) {
+        let doubt = plan.compensationNotice ?? plan.doubts
+        if !plan.isAccidental, plan.obstacle.isEmpty || plan.needsRepeats || plan.compensationNotice != nil {
+            let notice = plan.compensationNotice.map { " \($0)" } ?? ""
+            self.init(.dismiss, "It has failed on purpose, so it needs no retry.\(notice) To take it off the list")
+        } else if doubt.isEmpty {
+            self.init(.repair, "Fix the cause, then retry from the failed step")
+        } else if mayCopy {
+            self.init(.copy, "\(doubt) Fix the cause, then begin anew")
+        } else if hasEnded {
+            self.init(.dismiss, "A retry is not safe. \(doubt) Once you have settled it by hand, take it off the list")
+        } else {
+            self.init(nil, "A retry is not safe. \(doubt)")
+        }
+    }
+}

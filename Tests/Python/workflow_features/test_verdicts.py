@@ -1,0 +1,219 @@
+"""The node's verdict on running again, as repairs, resets, copies, their jobs and their hints show it. Workers are played by hand."""
+
+import re
+
+import diagnosis_pb2 as pb
+import pytest
+
+from support.nodes import wait_for
+from support.temporal_player import SHORT, Player, command, payload
+from workflow_features.test_repair_consent import DOWN, Order, accept_update, cluster  # noqa: F401
+
+FUNCTION = {"sdk_metadata": {"sdk_name": "raftoral-python"}}
+OUTAGE = {"message": "the bank answers 503", "application_failure_info": {"type": "OSError"}}
+ONCE = {"retry_policy": {"maximum_attempts": 1}}
+
+
+@pytest.fixture
+def order(cluster, request):  # noqa: F811
+    return Order(*cluster, re.sub(r"\W", "_", request.node.name))
+
+
+def other(order, name):
+    return Order(order.node, order.processes, f"{order.name}-{name}")
+
+
+def begin(order, *commands, **fields):
+    order.start(workflow_type={"name": order.name.partition("-")[0]}, **fields)
+    order.complete(order.task(), *commands, **FUNCTION)
+
+
+def step(order, name, **fields):
+    return order.schedule(f"{name}#1", activity_type={"name": name.removeprefix("undo ")}, **fields)
+
+
+def refund(order):
+    return step(order, "undo refund", input={"payloads": [{"metadata": {"undoes": b"charge#1"}}]})
+
+
+def exhaust(order):
+    order.call("RespondActivityTaskFailed", task_token=order.activity_task().task_token, failure=OUTAGE)
+
+
+def fail_in_an_outage(order, **fields):
+    begin(order, step(order, "charge", **ONCE), **fields)
+    exhaust(order)
+    order.give_up(OUTAGE["message"])
+
+
+def compensate(order, is_started=False):
+    if not is_started:
+        begin(order, step(order, "charge"))
+    order.finish(order.activity_task())
+    order.decide(step(order, "pick"))
+    order.call("RespondActivityTaskFailed", task_token=order.activity_task().task_token, failure=DOWN)
+    order.decide(refund(order))
+    order.finish(order.activity_task())
+    order.give_up()
+
+
+def group_of(order):
+    """What `raftoral status` says of the failures of this test."""
+    return "".join(part for part in order.command("status")[1].split("\n\n") if order.name in part)
+
+
+def job(order, action, *flags):
+    query = f"WorkflowId STARTS_WITH '{order.name}'"
+    code, out, error = order.processes.run("batch", "start", action, "-q", query, "--reason", "r", "--yes", "--wait", *flags, "--address", order.node.address)
+    return code, out + error
+
+
+def run_count(order):
+    return order.call("CountWorkflowExecutions", query=f"WorkflowId = '{order.name}'").count
+
+
+@pytest.mark.parametrize("by", ["client", "workflow"])
+def test_a_cancellation_after_the_end_binds_repairs_resets_and_copies(order, by):
+    fail_in_an_outage(order)
+    assert "batch start repair" in group_of(order)
+    if by == "client":
+        order.call("RequestCancelWorkflowExecution", workflow_execution=order.execution)
+    else:
+        (sender := Player(order.node.channel, "canceller")).run(command("request_cancel_external_workflow_execution", workflow_id=order.name))
+        sender.history(having="external_workflow_execution_cancel_requested")
+    for plan in order.plan(), order.plan(event_id=4), order.repairs.PlanCopy(pb.PlanCopyRequest(workflow_id=order.name)).plan:
+        assert "wanted" in plan.broken_conditions and "asked to cancel after it had ended" in plan.obstacle
+    assert job(order, "repair")[0] == job(order, "reset-to-first-task")[0] == 1 and run_count(order) == 1
+    assert "asked to cancel" in (hint := group_of(order)) and "batch start repair" not in hint
+    order.repair(allows_repeats=True)
+
+
+def test_a_dismissed_failure_leaves_its_group_and_needs_consent(order):
+    fail_in_an_outage(order)
+    assert order.command(f"workflow dismiss {order.name} --reason paid-by-hand")[0] == 0
+    assert not group_of(order) and "dismissed: paid-by-hand" in order.command(f"workflow describe {order.name}")[1]
+    assert job(order, "repair")[0] == 1 and "paid-by-hand" in order.plan().obstacle
+    order.repair(allows_repeats=True)
+    code, text = order.command(f"workflow dismiss {order.name}")
+    assert code == 1 and "is running: cancel it instead" in text
+
+
+def test_what_has_failed_on_purpose_gets_the_advice_to_dismiss_it(order):
+    for run in order, other(order, "b"):
+        begin(run, step(run, "charge"))
+        run.fail(run.activity_task())
+        run.give_up()
+    assert "on purpose" in (text := order.command(f"workflow describe {order.name}")[1]) and "workflow repair" not in text
+    assert not order.plan().obstacle
+    assert "batch start dismiss" in (hint := group_of(order)) and "batch start repair" not in hint
+    assert job(order, "dismiss")[0] == 0 and not group_of(order)
+
+
+def test_only_a_safe_copy_is_advised_after_a_compensation(order):
+    for run in order, other(order, "told"):
+        begin(run, step(run, "charge", **ONCE))
+        exhaust(run)
+        if run is not order:
+            run.signal(signal_name="move")
+        run.decide(refund(run))
+        run.finish(run.activity_task())
+        run.give_up(OUTAGE["message"])
+    assert order.plan().advice.action == "copy" and "--like" in order.command(f"workflow describe {order.name}")[1]
+    assert run.plan().advice.action == "dismiss" and "--like" not in run.plan().obstacle
+    code, text = order.command(f"workflow start --like {run.name}")
+    assert code == 1 and "without these messages: signal move" in text
+    assert order.command(f"workflow start --like {order.name}")[0] == 0
+
+
+def test_a_copy_needs_consent_to_forget_an_update(order):
+    accept_update(order)
+    order.signal()
+    order.complete(order.task(), **FUNCTION)
+    order.terminate()
+    assert "update add" in order.command(f"workflow start --like {order.name}")[1] and run_count(order) == 1
+
+
+def test_a_copy_under_another_id_dismisses_its_original(order):
+    order.run(order.step("pay", **ONCE))
+    exhaust(order)
+    order.give_up(OUTAGE["message"])
+    assert order.command(f"workflow start --like {order.name} --id again")[0] == 0
+    assert "started again as again" in order.plan().obstacle
+
+
+def test_no_reset_passes_a_compensation_without_consent(order):
+    compensate(order)
+    fail_in_an_outage(plain := other(order, "plain"))
+    code, text = order.command(f"workflow reset {order.name} --to first-task --yes")
+    assert code == 1 and "A saga has compensated" in text and "--allow-repeats" in text
+    code, text = job(order, "reset-to-first-task")
+    assert code == 1 and f"Skips {order.name}: A saga has compensated" in text
+    assert (run_count(order), run_count(plain)) == (1, 2)
+    assert order.command(f"batch start reset-to-first-task --id {order.name} --reason r --yes --wait --allow-repeats")[0] == 0
+    assert run_count(order) == 2
+
+
+def test_temporals_reset_asks_for_no_verdict(order):
+    compensate(order)
+    order.call("ResetWorkflowExecution", workflow_execution=order.execution, reason="again", workflow_task_finish_event_id=4)
+
+
+@pytest.mark.parametrize("has_refunded", [False, True])
+def test_a_child_is_repaired_alone_only_if_its_family_could_be(order, has_refunded):
+    pay, deliver = other(order, "pay"), other(order, "deliver")
+    begin(order, *(command("start_child_workflow_execution", **child.start_request()) for child in (pay, deliver)))
+    pay.complete(pay.task(), step(pay, "charge", **ONCE), **FUNCTION)
+    if has_refunded:
+        compensate(pay, is_started=True)
+    else:
+        exhaust(pay)
+        pay.give_up(OUTAGE["message"])
+    deliver.complete(deliver.task(), step(deliver, "ship", **ONCE), **FUNCTION)
+    exhaust(deliver)
+    deliver.give_up(OUTAGE["message"])
+    wait_for("both ends", lambda: order.kinds().count("child_workflow_execution_failed") == 2)
+    order.give_up(OUTAGE["message"])
+    assert bool(order.plan().obstacle) == ("parent workflow may have compensated" in deliver.plan().obstacle) == has_refunded
+
+
+def test_naming_a_compensation_does_not_promise_that_it_runs_again(order):
+    order.run(order.step("ship", **ONCE))
+    exhaust(order)
+    order.decide(order.step("refund"))
+    order.fail(order.activity_task())
+    order.give_up(OUTAGE["message"])
+    assert order.changes(steps=["refund"]) == {"retried": "ship", "forgotten": "refund"}
+    assert list(order.plan(steps=["refund"]).broken_conditions) == ["unhandled"]
+
+
+def test_a_run_whose_schedule_has_gone_on_keeps_its_results_only_with_consent(order):
+    scheduled = {"search_attributes": {"indexed_fields": {"TemporalScheduledById": payload(order.name)}}}
+    begin(order, step(order, "list"), **scheduled)
+    order.finish(order.activity_task())
+    order.decide(step(order, "charge", **ONCE))
+    exhaust(order)
+    order.give_up(OUTAGE["message"])
+    fail_in_an_outage(early := other(order, "early"), **scheduled)
+    other(order, "later").start(**scheduled)
+    assert "A later run of its schedule" in order.plan().obstacle
+    assert not early.plan().obstacle and not order.plan(event_id=4).obstacle
+
+
+@pytest.mark.parametrize(("step_id", "needs_consent"), [("pay", True), ("pay#1", False)])
+def test_unknown_progress_needs_consent_except_in_a_function(order, step_id, needs_consent):
+    order.run(order.schedule(step_id, **ONCE))
+    exhaust(order)
+    order.give_up(OUTAGE["message"])
+    order.call("ResetWorkflowExecution", workflow_execution=order.execution, reason="again", workflow_task_finish_event_id=len(order.kinds()) - 1)
+    order.give_up(OUTAGE["message"])
+    assert ("heartbeat details" in order.plan().obstacle) == needs_consent
+
+
+def test_a_single_attempt_in_doubt_stays_so_after_the_answer_fail(order):
+    pausing = {"maximum_attempts": 1, "non_retryable_error_types": ["RaftoralOnMaxAttempts:pause"]}
+    order.run(order.step("charge", start_to_close_timeout=SHORT, retry_policy=pausing))
+    order.activity_task()
+    pause = wait_for("the pause", lambda: re.search(r'"pauseID" *: *"?(\d+)', order.command(f"step list --workflow {order.name} -o json")[1]))
+    assert order.command(f"step fail {order.name} --pause {pause[1]}")[0] == 0
+    order.give_up()
+    assert "allows a single attempt" in order.plan().obstacle

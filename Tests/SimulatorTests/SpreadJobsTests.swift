@@ -330,6 +330,30 @@ final class SpreadJobsTests: ClusterOfShards {
         }
     }
 
+    func test_onlyALaterRunOfItsScheduleMakesARepairNeedConsent_inAnyShard() throws {
+        let ids = try spread().map { try id("w", ownedBy: $0) }
+        func begin(_ id: String) throws {
+            var start = Temporal.StartWorkflowExecutionRequest(
+                namespace: namespace, workflowID: id, workflowType: .init(name: "order"), taskQueue: .init(name: id))
+            start.searchAttributes = .init(indexedFields: [
+                "TemporalScheduledById": .init(text: "it's", type: "Keyword")
+            ])
+            try call(start)
+        }
+        try begin(ids[0])
+        let list = Temporal.ScheduleActivityTaskCommandAttributes(
+            activityID: "1", activityType: .init(name: "list"), taskQueue: .init(name: "q"),
+            scheduleToCloseTimeout: .init(seconds: 50))
+        try complete(pollTask(queue: ids[0]), [.scheduleActivityTaskCommandAttributes(list)])
+        let task = try call(Temporal.PollActivityTaskQueueRequest(namespace: namespace, taskQueue: .init(name: "q")))
+        try call(Temporal.RespondActivityTaskCompletedRequest(taskToken: task.taskToken, namespace: namespace))
+        try complete(pollTask(queue: ids[0]), [.failWorkflowExecutionCommandAttributes(.init(failure: failure))])
+        let preview = PlanBatchRepairRequest(namespace: namespace, query: "ExecutionStatus = 'Failed'")
+        XCTAssertEqual(try call(preview).plans.map(\.obstacle), [""])
+        try begin(ids[1])
+        XCTAssertEqual(try call(preview).plans.map(\.brokenConditions), [["wanted"]])
+    }
+
     func test_aRepairThatKeepsFindingNewRelativesGivesUp() throws {
         let (other, name) = (try id("c", ownedBy: spread()[1]), namespace)
         let workflows = try XCTUnwrap(machines[0].node).workflows

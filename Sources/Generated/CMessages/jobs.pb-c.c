@@ -431,7 +431,7 @@ const ProtobufCMessageDescriptor raftoral__sync_batch_part_response__descriptor 
   (ProtobufCMessageInit) raftoral__sync_batch_part_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_descriptors[12] =
 {
   {
     "namespace",
@@ -565,10 +565,23 @@ static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "filter",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExamineRelativeRequest, filter),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__examine_relative_request__field_indices_by_name[] = {
   5,   /* field[5] = allows_repeats */
   7,   /* field[7] = decides_again */
+  11,   /* field[11] = filter */
   3,   /* field[3] = initiated_event_id */
   9,   /* field[9] = is_for_copy */
   4,   /* field[4] = level */
@@ -582,7 +595,7 @@ static const unsigned raftoral__examine_relative_request__field_indices_by_name[
 static const ProtobufCIntRange raftoral__examine_relative_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raftoral__examine_relative_request__descriptor =
 {
@@ -592,7 +605,7 @@ const ProtobufCMessageDescriptor raftoral__examine_relative_request__descriptor 
   "Raftoral__ExamineRelativeRequest",
   "raftoral",
   sizeof(Raftoral__ExamineRelativeRequest),
-  11,
+  12,
   raftoral__examine_relative_request__field_descriptors,
   raftoral__examine_relative_request__field_indices_by_name,
   1,  raftoral__examine_relative_request__number_ranges,

@@ -118,8 +118,10 @@ public struct ExamineRelativeRequest: WireMessage {
     public var isForCopy: Bool
     /// Of that child, if a durable function has started it.
     public var title: String
+    /// Not empty: the relatives are the runs of all shards that match, and each shard is asked.
+    public var filter: String
 
-    public init(namespace: String = "", workflowID: String = "", run: String = "", initiatedEventID: Int64 = 0, level: UInt32 = 0, allowsRepeats: Bool = false, resetRequest: [UInt8] = [], decidesAgain: Bool = false, steps: [String] = [], isForCopy: Bool = false, title: String = "") {
+    public init(namespace: String = "", workflowID: String = "", run: String = "", initiatedEventID: Int64 = 0, level: UInt32 = 0, allowsRepeats: Bool = false, resetRequest: [UInt8] = [], decidesAgain: Bool = false, steps: [String] = [], isForCopy: Bool = false, title: String = "", filter: String = "") {
         self.namespace = namespace
         self.workflowID = workflowID
         self.run = run
@@ -131,6 +133,7 @@ public struct ExamineRelativeRequest: WireMessage {
         self.steps = steps
         self.isForCopy = isForCopy
         self.title = title
+        self.filter = filter
     }
 }
 
@@ -159,11 +162,13 @@ extension ExamineRelativeRequest: ProtobufMessage {
             decidesAgain: raw.pointee.decides_again != 0,
             steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.ExamineRelativeRequest.steps") },
             isForCopy: raw.pointee.is_for_copy != 0,
-            title: try FieldReader.text(raw.pointee.title, "raftoral.ExamineRelativeRequest.title"))
+            title: try FieldReader.text(raw.pointee.title, "raftoral.ExamineRelativeRequest.title"),
+            filter: try FieldReader.text(raw.pointee.filter, "raftoral.ExamineRelativeRequest.filter"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.filter.isEmpty { writer.text(12, self.filter) }
         if !self.title.isEmpty { writer.text(11, self.title) }
         if self.isForCopy { writer.varint(10, self.isForCopy ? 1 : 0) }
         for element in self.steps.reversed() { writer.text(9, element) }
@@ -179,7 +184,7 @@ extension ExamineRelativeRequest: ProtobufMessage {
 }
 
 public struct ExamineRelativeResponse: WireMessage {
-    /// Of a parent.
+    /// Of a parent; with a filter: some run matches.
     public var mayHaveReacted: Bool
     /// Of a child, unless it needs no repair.
     public var plan: Optional<RepairPlan>

@@ -62,13 +62,16 @@ final class Family {
         return answer
     }
 
-    /// Whether the schedule of this ended run has had another one since. Those in other shards are unknown, so they count.
-    func isOvertaken(_ run: Execution) throws(StorageError) -> Bool {
-        let later: SQL = """
-            SELECT \(search.scope.range.isWhole ? 0 : 1) OR EXISTS (SELECT 1 FROM run_attributes AS b INDEXED BY attributes_by_value
-            WHERE b.namespace = a.namespace AND b.name = a.name AND b.form = a.form AND b.value = a.value AND b.closed_ms > a.closed_ms)
-            FROM run_attributes AS a WHERE a.run = \(.index(run.id.index)) AND a.name = 'TemporalScheduledById'
-            """
-        return try search.database.first(later.text, later.values) { $0.integer(0) } == 1
+    /// Whether the schedule of this ended run has had another one since, in any shard.
+    func isOvertaken(_ run: Execution) throws -> Bool {
+        guard let id = run.request.scheduleID else { return false }
+        let filter =
+            "TemporalScheduledById = \(Explanation.quoted(id)) AND CloseTime > \(run.state.closedMilliseconds)000000"
+        return try hasRuns(matching: filter)
+            || !search.scope.range.isWhole && ask(.init(filter: filter))?.mayHaveReacted != false
+    }
+
+    func hasRuns(matching filter: String) throws -> Bool {
+        try search.count(search.condition(FilterSyntax(filter)).get()).values.contains { $0 > 0 }
     }
 }

@@ -84,7 +84,7 @@ struct RepairCalls {
         var session = session(in: question.namespaceName, for: call, question.options)
         session.request = (try? .init(stored: question.resetRequest)) ?? .init()
         session.inquire { planner throws(StorageError) -> ExamineRelativeResponse? in
-            planner.family.owns(question.workflowID) ? try planner.answer(question) : nil
+            !question.filter.isEmpty || planner.family.owns(question.workflowID) ? try planner.answer(question) : nil
         } completion: { answer in
             if let answer { call.respond(answer) } else { call.failAsMoved() }
         }

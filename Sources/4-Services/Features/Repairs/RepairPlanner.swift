@@ -85,7 +85,9 @@ struct RepairPlanner {
         let (id, level, eventID) = (question.workflowID, Int(question.level), question.initiatedEventID)
         var answer = ExamineRelativeResponse(mayHaveReacted: true)
         let failure = try attempt(nil) { _ in
-            if question.isForCopy {
+            if !question.filter.isEmpty {
+                answer.mayHaveReacted = try family.hasRuns(matching: question.filter)
+            } else if question.isForCopy {
                 answer.plan = try CopyPlanner(family: family).effects(ofChild: id, title: question.title, level: level)
             } else if eventID == 0 {
                 let repair = try plan(child: .init(workflowID: id, runID: question.run), level: level)
@@ -220,7 +222,7 @@ struct RepairPlanner {
             let cause = role == .selected ? "the filter or id selects it" : "its parent is retried"
             plan.doubt(.wanted, "\(text) \(cause).", hasConsent: role == .selected)
         }
-        if whole.lacksRoom(forResetTo: point.eventID) {
+        if whole.reset.lacksRoom(forResetTo: point.eventID) {
             let text = "The history is at its limit, so the reset fails unless the namespace's limit has been raised."
             let isAlone = role == .selected && !steps.all.contains { $0.child != nil && $0.outcome != .completed }
             plan.doubt(.actsOnce, isAlone ? text : "\(text) Child workflows may continue anyway.", hasConsent: isAlone)
@@ -354,13 +356,15 @@ extension Execution {
         guard case .workflowExecutionTerminatedEventAttributes(let end)? = history.last else { return false }
         return end.identity != "history-service"
     }
+}
 
+extension ResetPart {
     /// Predicts the refusal of a reset from the limits that the run had. Its namespace may have higher ones by now.
     fileprivate func lacksRoom(forResetTo eventID: Int64) -> Bool {
         var limits = RunLimits.standard
-        if case .limits(let kept)? = state.limitsBox { limits = kept }
+        if case .limits(let kept)? = run.state.limitsBox { limits = kept }
         let byteCountMax = Int(limits.historyByteCount)
-        let byteCount = history.slice(from: 1, through: min(eventID, history.count)).count
+        let byteCount = run.history.slice(from: 1, through: min(eventID, run.history.count)).count
         return eventID + 8 >= limits.eventCount || byteCount + min(64 << 10, byteCountMax / 16) >= byteCountMax
     }
 }

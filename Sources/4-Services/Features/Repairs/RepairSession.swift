@@ -71,13 +71,27 @@ struct RepairSession {
             guard let question = rest.first, runCount <= RepairPlanner.repairedRunCountMax,
                 byteCount <= RepairPlanner.repairedByteCountMax
             else { return completion(answers) }
-            send(question, about: question.workflowID) { answer in
+            send(question) { answer in
                 answers[question.encoded()] = answer
                 (runCount, byteCount) = (runCount + Int(answer.runCount), byteCount + Int(answer.byteCount))
                 ask(rest.dropFirst())
             }
         }
         ask(questions)
+    }
+
+    private func send(_ question: ExamineRelativeRequest, completion: @escaping (ExamineRelativeResponse) -> Void) {
+        guard !question.filter.isEmpty else {
+            return send(question, about: question.workflowID, completion: completion)
+        }
+        // Older nodes know no filter.
+        guard workflows.engine.rules.decidesAboutEndedRuns else { return completion(.init(mayHaveReacted: true)) }
+        call.onCancel = workflows.router?.callShards(of: namespace, keepsTime: true, timeout: timeout) { _ in
+            question
+        } completion: { result in
+            guard let shards = accept(result, about: "the runs of its schedule") else { return }
+            completion(.init(mayHaveReacted: shards.contains { $0.answer.mayHaveReacted }))
+        }
     }
 
     // MARK: - Resetting
@@ -130,15 +144,18 @@ struct RepairSession {
     ) {
         guard !call.isCancelled else { return }
         let target = GroupTarget.shard(namespace, hash: StableHash.workflow(workflowID, in: namespace))
-        let timeout = Nanoseconds.milliseconds(workflows.node.limits.node.listMillisecondsMax)
         call.onCancel = workflows.router?.callGroup(target, request, timeout: timeout) { result in
-            switch result {
-            case .success(let answer): completion(answer)
-            case .failure(let status):
-                let isLost = status.code == .deadlineExceeded || status.code == .cancelled
-                call.fail(isLost ? .unavailable : status.code, "workflow '\(workflowID)': \(status.message)")
-            }
+            if let answer = accept(result, about: "workflow '\(workflowID)'") { completion(answer) }
         }
+    }
+
+    private var timeout: Nanoseconds { .milliseconds(workflows.node.limits.node.listMillisecondsMax) }
+
+    private func accept<Answer>(_ result: Result<Answer, GRPCStatus>, about subject: String) -> Answer? {
+        guard case .failure(let status) = result else { return try? result.get() }
+        let isLost = status.code == .deadlineExceeded || status.code == .cancelled
+        call.fail(isLost ? .unavailable : status.code, "\(subject): \(status.message)")
+        return nil
     }
 }
 

@@ -103,17 +103,21 @@ struct  Raftoral__ExamineRelativeRequest
    * of that child, if a durable function has started it
    */
   char *title;
+  /*
+   * not empty: the relatives are the runs of all shards that match, and each shard is asked
+   */
+  char *filter;
 };
 #define RAFTORAL__EXAMINE_RELATIVE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__examine_relative_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, {0,NULL}, 0, 0,NULL, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, {0,NULL}, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__ExamineRelativeResponse
 {
   ProtobufCMessage base;
   /*
-   * of a parent
+   * of a parent; with a filter: some run matches
    */
   protobuf_c_boolean may_have_reacted;
   /*

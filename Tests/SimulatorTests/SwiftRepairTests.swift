@@ -11,19 +11,25 @@ import XCTest
 private final class Bank: Sendable {
     let keys = Mutex<[String: [String]]>([:])
 
+    /// Returns the number of the call.
+    func note(_ name: String, _ token: StepToken) -> Int {
+        keys.withLock {
+            $0[name, default: []].append("\(token)")
+            return $0[name, default: []].count
+        }
+    }
+
     /// The first call of a step that `failsOnce` fails.
     func call(_ name: String, in context: WorkflowContext, failsOnce: Bool = false) async throws {
         try await context.step(name) { [self] token in
             // The simulator has no threads, so without this a step would end before its siblings begin.
             for _ in 0..<10 { await Task.yield() }
-            let count = keys.withLock {
-                $0[name, default: []].append("\(token)")
-                return $0[name]?.count
-            }
-            if failsOnce, count == 1 { throw NonRetryable(WorkflowFailure("the bank refuses \(name)")) }
+            if note(name, token) == 1, failsOnce { throw NonRetryable(WorkflowFailure("the bank refuses \(name)")) }
         }
     }
 }
+
+private struct Outage: Error {}
 
 class SwiftRepairCluster: ClusterOfShards {
     fileprivate let bank = Bank()
@@ -50,6 +56,30 @@ class SwiftRepairCluster: ClusterOfShards {
             try await bank.call("ship", in: context)
             return 0
         }
+        for type in ["saga", "sagaAfterFee", "failedRefund"] {
+            registry.register(type) { [bank] (context, _: Int) -> Int in
+                if type == "sagaAfterFee" { try await bank.call("fee", in: context) }
+                try await context.saga { saga in
+                    try await saga.step("charge") { _ in
+                    } undo: { _, token in
+                        if bank.note("refund", token) == 1, type == "failedRefund" {
+                            throw WorkflowFailure("no refunds today")
+                        }
+                    }
+                    try await saga.step("ship", retry: .default.onMaxAttempts(.fail)) { _ in
+                        throw Outage()
+                    } undo: { _, _ in
+                    }
+                }
+                return 0
+            }
+        }
+        registry.register("single") { (context, _: Int) -> Int in
+            try await context.step("wire", retry: RetryPolicy.none.onMaxAttempts(.pause)) { () -> Int in throw Outage()
+            }
+        }
+        registry.register("rejected") { (_, _: Int) -> Int in throw WorkflowFailure("not approved") }
+        registry.register("unfit") { (_, _: String) -> Int in 0 }
         return registry
     }
 
@@ -82,6 +112,45 @@ final class SwiftRepairTests: SwiftRepairCluster {
         try assertEnd(.completed)
         XCTAssertEqual(calls["charge"], [2, 1])
         XCTAssertEqual(bank.keys.withLock { Set($0.values.joined()).count }, 3)
+    }
+
+    func test_aRefundedOrderIsNotResumed_andIsCopiedOnlyIfAllIsUndone() throws {
+        for (type, action) in [("saga", "copy"), ("sagaAfterFee", "dismiss")] {
+            try fail(type)
+            XCTAssertThrowsError(try call(RepairRunRequest(workflowID: "w", allowsRepeats: true)))
+            let plan = try call(PlanRepairRequest(workflowID: "w"))
+            XCTAssertEqual(plan.advice?.action, action)
+            XCTAssertEqual(try call(PlanCopyRequest(workflowID: "w")).plan?.needsRepeats, action != "copy")
+            XCTAssertEqual(
+                try call(PlanRepairRequest(workflowID: "w", eventID: plan.faultEventID)).brokenConditions, ["notUndone"]
+            )
+        }
+    }
+
+    func test_aFailedRefundIsRetriedBeforeACopy() throws {
+        try fail("failedRefund")
+        let copy = PlanCopyRequest(workflowID: "w")
+        XCTAssertEqual(try call(copy).plan?.obstacle.hasPrefix("The compensation 'undo charge'"), true)
+        XCTAssertEqual(try call(PlanRepairRequest(workflowID: "w")).advice?.action, "repair")
+        try call(RepairRunRequest(workflowID: "w"))
+        try assertEnd(.failed)
+        XCTAssertEqual(calls, ["refund": [2, 1]])
+        XCTAssertEqual(try call(copy).plan?.obstacle, "")
+    }
+
+    func test_aPausedSingleAttemptStaysInDoubtAfterItsRunHasEnded() throws {
+        try call(StartWorkflowRequest(workflowID: "w", type: "single", input: Payload(data: Array("0".utf8))))
+        try assertEnd(.running)
+        try call(
+            Temporal.TerminateWorkflowExecutionRequest(namespace: namespace, workflowExecution: .init(workflowID: "w")))
+        XCTAssertEqual(try call(PlanRepairRequest(workflowID: "w")).brokenConditions, ["actsOnce"])
+    }
+
+    func test_noRetryIsAdvisedOfWhatHasFailedOnPurpose() throws {
+        for (type, action) in [("payouts", "dismiss"), ("rejected", "dismiss"), ("unfit", "repair")] {
+            try fail(type)
+            XCTAssertEqual(try call(PlanRepairRequest(workflowID: "w")).advice?.action, action, type)
+        }
     }
 
     func test_decidingAgainGivesNewKeysAndNeedsConsent() throws {

@@ -71,6 +71,10 @@ public struct HistoryEvent: Equatable, Sendable {
     package var begunCount: UInt32 = 0
     /// The step or activity has failed because it had no attempt left, and did not pause.
     package var hasUsedUpAttempts = false
+    /// The step or an operator has said that a retry would not help.
+    package var isFinal = false
+    /// The idempotency key of the step that this compensation is bound to. Empty: it is no such compensation.
+    package var undoneKey = ""
 
     public init(
         position: UInt32, kind: HistoryEventKind, key: String, value: Payload?, failure: String, attempt: UInt32,

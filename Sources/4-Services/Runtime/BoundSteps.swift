@@ -105,7 +105,7 @@ extension WorkflowSaga {
                     let step = BoundStep(key: key, result: result.exchange(nil))
                     let _: Nothing = try await context.boundStep(
                         "undo \(name)", timeout, undoRetry ?? Self.undoRetry, executor,
-                        Self.withNullResult { try await undo(step, $0) }, bind: nil)
+                        Self.withNullResult { try await undo(step, $0) }, undoneKey: key, bind: nil)
                 })
         }
         result.exchange(output)
@@ -118,10 +118,11 @@ extension WorkflowContext {
     @concurrent
     fileprivate func boundStep<Output: Codable & Sendable>(
         _ name: String, _ timeout: Duration?, _ retry: RetryPolicy, _ executor: StepExecutor?,
-        _ body: @escaping @Sendable (StepToken) async throws -> Payload, bind: (@Sendable (String) -> Void)?
+        _ body: @escaping @Sendable (StepToken) async throws -> Payload, undoneKey: String = "",
+        bind: (@Sendable (String) -> Void)?
     ) async throws -> Output {
         let target = executor ?? bodyExecutor
-        return try await recorded(.step, name, bind: bind) { execution, position in
+        return try await recorded(.step, name, bind: bind, undoneKey: undoneKey) { execution, position in
             try await execution.attempts(of: name, retry, at: position, isBound: true) { token in
                 guard let timeout else { return try await execution.performTraced(body, token, of: name, on: target) }
                 return try await execution.perform(body, token, of: name, on: target, within: timeout, awaitsBody: true)

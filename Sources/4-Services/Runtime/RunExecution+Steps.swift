@@ -18,14 +18,15 @@ extension RunExecution {
 
     /// Returns when the position has a record, or one is being proposed.
     func proposeOutcome(
-        _ kind: CheckpointKind, _ key: String, at position: UInt32, isBound: Bool,
+        _ kind: CheckpointKind, _ key: String, at position: UInt32, isBound: Bool, undoneKey: String,
         _ produce: (RunExecution, UInt32) async throws -> Outcome
     ) async throws {
         func submit(_ outcome: Outcome) {
             let checkpoint = Command.Checkpoint(
                 run: id, epoch: epoch, position: position, kind: kind, key: key, value: outcome.value,
                 failure: outcome.failure, attempt: outcome.attempt,
-                begunCount: outcome.failure.isEmpty ? 0 : nextPosition, exhaustion: outcome.exhaustion)
+                begunCount: outcome.failure.isEmpty ? 0 : nextPosition, exhaustion: outcome.exhaustion,
+                isFinal: outcome.isFinal, undoneKey: undoneKey)
             propose(.checkpoint(checkpoint), at: position)
         }
         var last = run.pauses[position].map { Outcome(failure: $0.failure, attempt: $0.attemptCount) }
@@ -125,9 +126,10 @@ extension RunExecution {
                 var outcome = Outcome(
                     value: WorkflowSaga.isUndoing ? nil : typed, failure: runtime.bounded(describe(error)),
                     attempt: token.attempt)
-                let isFinal =
-                    typed != nil || error is WorkflowFailure || error is NonRetryable || error is WorkflowMisuse
-                if isFinal || isCallerCancelled { return outcome }
+                outcome.isFinal = typed != nil || error.isFinal
+                if outcome.isFinal || error is WorkflowFailure || error is WorkflowMisuse || isCallerCancelled {
+                    return outcome
+                }
                 let count = token.attempt - formerCount
                 let remaining = durationMax.map { $0 - min($0, runtime.clock.now - beginning) }
                 if count >= retry.attemptCountMax {

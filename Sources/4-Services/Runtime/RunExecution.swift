@@ -401,7 +401,8 @@ final class RunExecution {
         case .failure(is CancellationError) where isCancelled:
             conclude(.cancelled, nil, failure: run.cancelReason.isEmpty ? "" : runtime.bounded(run.cancelReason))
         case .failure(let error):
-            conclude(.failed, typed(error), failure: runtime.bounded(describe(error)))
+            let typed = typed(error)
+            conclude(.failed, typed, failure: runtime.bounded(describe(error)), isFinal: typed != nil || error.isFinal)
         }
     }
 
@@ -441,8 +442,11 @@ final class RunExecution {
         cancelTasks()
     }
 
-    private func conclude(_ status: WorkflowStatus, _ result: Payload?, failure: String, next: NextRun? = nil) {
-        let end = Command.End(run: id, epoch: epoch, status: status, result: result, failure: failure, next: next)
+    private func conclude(
+        _ status: WorkflowStatus, _ result: Payload?, failure: String, next: NextRun? = nil, isFinal: Bool = false
+    ) {
+        let end = Command.End(
+            run: id, epoch: epoch, status: status, result: result, failure: failure, next: next, isFinal: isFinal)
         guard let command = encoded(.end(end)) else { return }
         state = .concluding
         propose(command) { $0.judge($1) }

@@ -177,7 +177,7 @@ extension WorkflowContext {
     /// A value that others have made. One that does not fit is their mistake, and no reason to stall.
     func read<Value: Decodable>(_ payload: Payload, _ kind: String, _ name: String) throws -> Value {
         do { return try JSON.decode(Value.self, payload) } catch {
-            throw WorkflowFailure("the value of the \(kind) \"\(name)\" does not fit: \(JSON.explain(error))")
+            throw WorkflowFailure(unfit: "the value of the \(kind) \"\(name)\" does not fit: \(JSON.explain(error))")
         }
     }
 }

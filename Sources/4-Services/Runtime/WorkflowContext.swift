@@ -211,6 +211,7 @@ public class WorkflowContext: @unchecked Sendable {
         var attempt: UInt32
         /// Set if the step has no attempt left, so that it may pause.
         var exhaustion: StepExhaustion?
+        var isFinal = false
     }
 
     /// True while the code repeats what it did in an earlier execution. False in the bodies of steps, which are not repeated.
@@ -244,8 +245,9 @@ public class WorkflowContext: @unchecked Sendable {
 
     /// - Parameter bind: for a step with a compensation, which outlasts the cancellation of its task. It is called with the
     ///   step's idempotency key before the step begins.
+    /// - Parameter undoneKey: for that compensation: the same key.
     func recorded<Value: Codable & Sendable>(
-        _ kind: CheckpointKind, _ key: String, bind: ((String) -> Void)? = nil,
+        _ kind: CheckpointKind, _ key: String, bind: ((String) -> Void)? = nil, undoneKey: String = "",
         _ produce: (RunExecution, UInt32) async throws -> Outcome
     ) async throws -> Value {
         let execution = try enter(HistoryEventKind(kind), key)
@@ -257,7 +259,8 @@ public class WorkflowContext: @unchecked Sendable {
                 do { try await execution.waitForMarkers() } catch { if bind == nil { throw error } }
             }
             if let saga = WorkflowSaga.undone { try await execution.withdraw(saga.delegatedPositions) }
-            try await execution.proposeOutcome(kind, key, at: position, isBound: bind != nil, produce)
+            try await execution.proposeOutcome(
+                kind, key, at: position, isBound: bind != nil, undoneKey: undoneKey, produce)
         }
         let record = try await execution.record(at: position, outlastsTask: bind != nil)
         guard record.failure.isEmpty, let value = record.value else {

@@ -3,8 +3,17 @@ import FoundationEssentials
 /// Fails the run with exactly this message. A step that throws it is not tried again.
 public struct WorkflowFailure: Error, Equatable, Sendable, CustomStringConvertible {
     public var message: String
+    /// False if the runtime has thrown it for a value that the code cannot read. A fix of the code then helps.
+    private(set) var isOnPurpose = true
     public init(_ message: String) { self.message = message }
     public var description: String { message }
+
+    init(unfit message: String) {
+        self.message = message
+        isOnPurpose = false
+    }
+
+    public static func == (left: Self, right: Self) -> Bool { left.message == right.message }
 }
 
 /// Wraps an error of a step that trying again would not help.
@@ -56,6 +65,11 @@ public enum WorkflowMisuse: Error, Equatable, Sendable, CustomStringConvertible 
         case .outsideOfStep: "pause is for the bodies of steps; use sleep, which is durable"
         }
     }
+}
+
+extension Error {
+    /// The user's code says that a retry would not help.
+    var isFinal: Bool { (self as? WorkflowFailure)?.isOnPurpose ?? (self is NonRetryable) }
 }
 
 func describe(_ error: any Error) -> String {

@@ -100,7 +100,8 @@ package enum JSON {
 
     package static func decode<Value: Decodable>(_ type: Value.Type = Value.self, _ payload: Payload) throws -> Value {
         guard payload.encoding == Payload.jsonEncoding else {
-            throw WorkflowFailure("the payload's encoding is \"\(payload.encoding)\", not \"\(Payload.jsonEncoding)\"")
+            throw WorkflowFailure(
+                unfit: "the payload's encoding is \"\(payload.encoding)\", not \"\(Payload.jsonEncoding)\"")
         }
         if type == Int.self || type == Int64.self, let number = wholeNumber(payload.data),
             let value = number as? Value ?? Int64(number) as? Value
@@ -126,7 +127,8 @@ package enum JSON {
         do {
             return try decode(Value.self, payload.data.isEmpty ? .null : payload)
         } catch {
-            throw WorkflowFailure("the input does not fit workflow \"\(type)\" version \(version): \(explain(error))")
+            throw WorkflowFailure(
+                unfit: "the input does not fit workflow \"\(type)\" version \(version): \(explain(error))")
         }
     }
 

@@ -15047,7 +15047,7 @@ const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor 
   (ProtobufCMessageInit) raftoral__engine__attached_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[12] =
 {
   {
     "version",
@@ -15181,9 +15181,22 @@ static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "has_final_failure",
+    541,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FunctionState, has_final_failure),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__function_state__field_indices_by_name[] = {
   3,   /* field[3] = epoch */
+  11,   /* field[11] = has_final_failure */
   8,   /* field[8] = has_unique_keys */
   10,   /* field[10] = has_used_up_attempts */
   9,   /* field[9] = key_origins */
@@ -15201,7 +15214,7 @@ static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[4
   { 130, 8 },
   { 400, 9 },
   { 540, 10 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
 {
@@ -15211,14 +15224,14 @@ const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
   "Raftoral__Engine__FunctionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__FunctionState),
-  11,
+  12,
   raftoral__engine__function_state__field_descriptors,
   raftoral__engine__function_state__field_indices_by_name,
   4,  raftoral__engine__function_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__function_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__swift_pause__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__swift_pause__field_descriptors[4] =
 {
   {
     "position",
@@ -15256,16 +15269,29 @@ static const ProtobufCFieldDescriptor raftoral__engine__swift_pause__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "undone_key",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SwiftPause, undone_key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__swift_pause__field_indices_by_name[] = {
   1,   /* field[1] = begun_count */
   0,   /* field[0] = position */
   2,   /* field[2] = step */
+  3,   /* field[3] = undone_key */
 };
 static const ProtobufCIntRange raftoral__engine__swift_pause__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__swift_pause__descriptor =
 {
@@ -15275,7 +15301,7 @@ const ProtobufCMessageDescriptor raftoral__engine__swift_pause__descriptor =
   "Raftoral__Engine__SwiftPause",
   "raftoral.engine",
   sizeof(Raftoral__Engine__SwiftPause),
-  3,
+  4,
   raftoral__engine__swift_pause__field_descriptors,
   raftoral__engine__swift_pause__field_indices_by_name,
   1,  raftoral__engine__swift_pause__number_ranges,

@@ -11905,7 +11905,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor =
   (ProtobufCMessageInit) raftoral__workflow_start__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_end__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__workflow_end__field_descriptors[8] =
 {
   {
     "workflow_id",
@@ -11991,20 +11991,34 @@ static const ProtobufCFieldDescriptor raftoral__workflow_end__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_final",
+    540,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowEnd, is_final),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_end__field_indices_by_name[] = {
   2,   /* field[2] = epoch */
   5,   /* field[5] = failure */
+  7,   /* field[7] = is_final */
   6,   /* field[6] = next */
   4,   /* field[4] = result */
   1,   /* field[1] = run_id */
   3,   /* field[3] = status */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__workflow_end__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__workflow_end__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 540, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_end__descriptor =
 {
@@ -12014,10 +12028,10 @@ const ProtobufCMessageDescriptor raftoral__workflow_end__descriptor =
   "Raftoral__WorkflowEnd",
   "raftoral",
   sizeof(Raftoral__WorkflowEnd),
-  7,
+  8,
   raftoral__workflow_end__field_descriptors,
   raftoral__workflow_end__field_indices_by_name,
-  1,  raftoral__workflow_end__number_ranges,
+  2,  raftoral__workflow_end__number_ranges,
   (ProtobufCMessageInit) raftoral__workflow_end__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -12098,7 +12112,7 @@ const ProtobufCMessageDescriptor raftoral__next_run__descriptor =
   (ProtobufCMessageInit) raftoral__next_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[13] =
 {
   {
     "workflow_id",
@@ -12232,6 +12246,30 @@ static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_final",
+    541,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowCheckpoint, is_final),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "undone_key",
+    542,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowCheckpoint, undone_key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_checkpoint__field_indices_by_name[] = {
   7,   /* field[7] = attempt */
@@ -12239,10 +12277,12 @@ static const unsigned raftoral__workflow_checkpoint__field_indices_by_name[] = {
   4,   /* field[4] = epoch */
   10,   /* field[10] = exhaustion */
   8,   /* field[8] = failure */
+  11,   /* field[11] = is_final */
   1,   /* field[1] = key */
   6,   /* field[6] = kind */
   5,   /* field[5] = position */
   3,   /* field[3] = run_id */
+  12,   /* field[12] = undone_key */
   2,   /* field[2] = value */
   0,   /* field[0] = workflow_id */
 };
@@ -12250,7 +12290,7 @@ static const ProtobufCIntRange raftoral__workflow_checkpoint__number_ranges[2 + 
 {
   { 1, 0 },
   { 540, 10 },
-  { 0, 11 }
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
 {
@@ -12260,7 +12300,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
   "Raftoral__WorkflowCheckpoint",
   "raftoral",
   sizeof(Raftoral__WorkflowCheckpoint),
-  11,
+  13,
   raftoral__workflow_checkpoint__field_descriptors,
   raftoral__workflow_checkpoint__field_indices_by_name,
   2,  raftoral__workflow_checkpoint__number_ranges,

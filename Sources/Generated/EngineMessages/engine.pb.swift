@@ -5109,8 +5109,10 @@ public struct FunctionState: ComparedByEncoding {
     public var keyOrigins: [Origin]
     /// It has failed with the error of a step that had no attempt left. From protocol level 10 on.
     public var hasUsedUpAttempts: Bool
+    /// Its code has failed it on purpose. From protocol level 10 on.
+    public var hasFinalFailure: Bool
 
-    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0, hasUniqueKeys: Bool = false, keyOrigins: [Origin] = [], hasUsedUpAttempts: Bool = false) {
+    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0, hasUniqueKeys: Bool = false, keyOrigins: [Origin] = [], hasUsedUpAttempts: Bool = false, hasFinalFailure: Bool = false) {
         self.version = version
         self.owner = owner
         self.ownerIncarnation = ownerIncarnation
@@ -5122,6 +5124,7 @@ public struct FunctionState: ComparedByEncoding {
         self.hasUniqueKeys = hasUniqueKeys
         self.keyOrigins = keyOrigins
         self.hasUsedUpAttempts = hasUsedUpAttempts
+        self.hasFinalFailure = hasFinalFailure
     }
 }
 
@@ -5150,11 +5153,13 @@ extension FunctionState: ProtobufMessage {
             parkedEventCount: raw.pointee.parked_event_count,
             hasUniqueKeys: raw.pointee.has_unique_keys != 0,
             keyOrigins: try FieldReader.list(raw.pointee.n_key_origins, raw.pointee.key_origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.FunctionState.key_origins") },
-            hasUsedUpAttempts: raw.pointee.has_used_up_attempts != 0)
+            hasUsedUpAttempts: raw.pointee.has_used_up_attempts != 0,
+            hasFinalFailure: raw.pointee.has_final_failure != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.hasFinalFailure { writer.varint(541, self.hasFinalFailure ? 1 : 0) }
         if self.hasUsedUpAttempts { writer.varint(540, self.hasUsedUpAttempts ? 1 : 0) }
         for element in self.keyOrigins.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(400, since: mark) } }
         if self.hasUniqueKeys { writer.varint(130, self.hasUniqueKeys ? 1 : 0) }
@@ -5176,11 +5181,14 @@ public struct SwiftPause: ComparedByEncoding {
     public var begunCount: UInt32
     /// No event has scheduled it, and no queue has it.
     public var step: Optional<PendingActivity>
+    /// Of a bound compensation: the idempotency key of its step.
+    public var undoneKey: String
 
-    public init(position: UInt32 = 0, begunCount: UInt32 = 0, step: PendingActivity? = nil) {
+    public init(position: UInt32 = 0, begunCount: UInt32 = 0, step: PendingActivity? = nil, undoneKey: String = "") {
         self.position = position
         self.begunCount = begunCount
         self.step = step
+        self.undoneKey = undoneKey
     }
 }
 
@@ -5201,11 +5209,13 @@ extension SwiftPause: ProtobufMessage {
         self.init(
             position: raw.pointee.position,
             begunCount: raw.pointee.begun_count,
-            step: try FieldReader.message(raw.pointee.step))
+            step: try FieldReader.message(raw.pointee.step),
+            undoneKey: try FieldReader.text(raw.pointee.undone_key, "raftoral.engine.SwiftPause.undone_key"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.undoneKey.isEmpty { writer.text(4, self.undoneKey) }
         if let value = self.step { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if self.begunCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.begunCount)) }
         if self.position != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.position)) }

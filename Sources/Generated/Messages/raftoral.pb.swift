@@ -2917,14 +2917,17 @@ extension Command {
         public var failure: String
         /// With COMPLETED: the workflow continues as new. From protocol level 7 on.
         public var next: Optional<NextRun>
+        /// With FAILED: the code has said that a retry would not help. From protocol level 10 on.
+        public var isFinal: Bool
 
-        public init(run: RunID, epoch: Epoch = 0, status: WorkflowStatus, result: Payload? = nil, failure: String = "", next: NextRun? = nil) {
+        public init(run: RunID, epoch: Epoch = 0, status: WorkflowStatus, result: Payload? = nil, failure: String = "", next: NextRun? = nil, isFinal: Bool = false) {
             self.run = run
             self.epoch = epoch
             self.status = status
             self.result = result
             self.failure = failure
             self.next = next
+            self.isFinal = isFinal
         }
     }
 }
@@ -2940,11 +2943,13 @@ extension Command.End: ProtobufMapped {
             status: try FieldReader.code(raw.pointee.status.rawValue, "raftoral.WorkflowEnd.status"),
             result: try FieldReader.message(raw.pointee.result),
             failure: try FieldReader.text(raw.pointee.failure, "raftoral.WorkflowEnd.failure"),
-            next: try FieldReader.message(raw.pointee.next))
+            next: try FieldReader.message(raw.pointee.next),
+            isFinal: raw.pointee.is_final != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isFinal { writer.varint(540, self.isFinal ? 1 : 0) }
         if let value = self.next { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
         if !self.failure.isEmpty { writer.text(6, self.failure) }
         if let value = self.result { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
@@ -3017,8 +3022,12 @@ extension Command {
         public var begunCount: UInt32
         /// The failure is that of a step's last attempt, so it may pause. From protocol level 10 on.
         public var exhaustion: Optional<StepExhaustion>
+        /// The step has said that a retry would not help. From protocol level 10 on.
+        public var isFinal: Bool
+        /// Of a bound compensation: the idempotency key of its step. From protocol level 10 on.
+        public var undoneKey: String
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0, exhaustion: StepExhaustion? = nil) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0, exhaustion: StepExhaustion? = nil, isFinal: Bool = false, undoneKey: String = "") {
             self.run = run
             self.epoch = epoch
             self.position = position
@@ -3029,6 +3038,8 @@ extension Command {
             self.attempt = attempt
             self.begunCount = begunCount
             self.exhaustion = exhaustion
+            self.isFinal = isFinal
+            self.undoneKey = undoneKey
         }
     }
 }
@@ -3048,11 +3059,15 @@ extension Command.Checkpoint: ProtobufMapped {
             failure: try FieldReader.text(raw.pointee.failure, "raftoral.WorkflowCheckpoint.failure"),
             attempt: raw.pointee.attempt,
             begunCount: raw.pointee.begun_count,
-            exhaustion: try FieldReader.message(raw.pointee.exhaustion))
+            exhaustion: try FieldReader.message(raw.pointee.exhaustion),
+            isFinal: raw.pointee.is_final != 0,
+            undoneKey: try FieldReader.text(raw.pointee.undone_key, "raftoral.WorkflowCheckpoint.undone_key"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.undoneKey.isEmpty { writer.text(542, self.undoneKey) }
+        if self.isFinal { writer.varint(541, self.isFinal ? 1 : 0) }
         if let value = self.exhaustion { do { let mark = writer.count; value.write(to: &writer); writer.header(540, since: mark) } }
         if self.begunCount != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.begunCount)) }
         if !self.failure.isEmpty { writer.text(9, self.failure) }

@@ -10,7 +10,7 @@ import RaftoralTemporalMessages
 //
 // A marker's `details` has `place`, the JSON object `{"position":…,"epoch":…,"attempt":…}`, and `result`. A failure is
 // in `failure`; `result` then contains the error itself if its type is known. A wait receives the oldest signal or
-// accepted update of its name that no earlier wait has received.
+// accepted update of its name that no earlier wait has received. A bound compensation has the key of its step in `undoes`.
 
 extension Payload {
     /// `temporal.api.common.v1.Payloads` with this one alone.
@@ -70,7 +70,20 @@ extension HistoryEvent {
             }
         }
         if !failure.isEmpty {
-            marker.field(MarkerField.failure) { $0.field(FailureField.message) { $0.write(failure) } }
+            marker.field(MarkerField.failure) { fields in
+                if isFinal {
+                    fields.write(
+                        Temporal.Failure(failureInfo: .applicationFailureInfo(.init(nonRetryable: true))).encoded())
+                }
+                fields.field(FailureField.message) { $0.write(failure) }
+            }
+        }
+        if !undoneKey.isEmpty {
+            marker.field(MarkerField.details) { entry in
+                let key = Payload(encoding: "binary/plain", data: Array(undoneKey.utf8))
+                entry.field(MapEntryField.value) { key.write(to: &$0) }
+                entry.field(MapEntryField.key) { $0.write(literal: "undoes") }
+            }
         }
         marker.field(MarkerField.details) { entry in
             entry.field(MapEntryField.value) { list in
@@ -118,14 +131,19 @@ extension HistoryEvent {
             else { return nil }
             let numbers = Self.numbers(in: place.data)
             guard (3...5).contains(numbers.count) else { return nil }
+            let failed = marker.failure.isEmpty ? nil : try? Temporal.Failure(decoding: marker.failure)
             self.init(
                 position: UInt32(clamping: numbers[0]), kind: kind, key: String(name[1]),
                 value: marker.details["result"].flatMap(Payload.init(list:)),
-                failure: marker.failure.isEmpty ? "" : (try? Temporal.Failure(decoding: marker.failure))?.message ?? "",
+                failure: failed?.message ?? "",
                 attempt: UInt32(clamping: numbers[2]), epoch: Epoch(numbers[1]), index: index, timeMilliseconds: time,
                 fireAtMilliseconds: 0, isPending: kind.isMessage)
             if numbers.count >= 4 { begunCount = UInt32(clamping: numbers[3]) }
             hasUsedUpAttempts = numbers.count == 5
+            if case .applicationFailureInfo(let info)? = failed?.failureInfo { isFinal = info.nonRetryable }
+            if let key = marker.details["undoes"].flatMap(Payload.init(list:)) {
+                undoneKey = String(decoding: key.data, as: UTF8.self)
+            }
         case .timerStartedEventAttributes(let timer):
             self.init(.timer, named: timer.timerID, index, time)
             fireAtMilliseconds = time.saturatingSum(timer.startToFireTimeout.milliseconds)

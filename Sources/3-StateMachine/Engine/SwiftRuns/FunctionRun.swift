@@ -181,7 +181,10 @@ package struct SwiftPart: RunPart {
         case .timedOut:
             run.close(.timedOut, .workflowExecutionTimedOut(retryState: .retryPolicyNotSet), change)
         case .running, .failed:
-            if change.rules.pausesSteps { run.state.function?.hasUsedUpAttempts = isExhaustion(end.failure) }
+            if change.rules.pausesSteps {
+                run.state.function?.hasUsedUpAttempts = isExhaustion(end.failure)
+                run.state.function?.hasFinalFailure = end.isFinal
+            }
             let failure = FunctionFailure(message: end.failure, error: end.result)
             run.chain.end(after: failure.encoded(), 0, change)
         }
@@ -240,6 +243,7 @@ extension FunctionState {
         next.parkedEventCount = 0
         next.keyOrigins = []
         next.hasUsedUpAttempts = false
+        next.hasFinalFailure = false
         return next
     }
 }

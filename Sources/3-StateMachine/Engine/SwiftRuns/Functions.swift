@@ -23,6 +23,10 @@ struct SwiftCommands {
             }
             var record = HistoryEvent(checkpoint, change.context(in: engine.group))
             if engine.rules.resumesSteps { record.begunCount = checkpoint.begunCount }
+            if engine.rules.pausesSteps, record.kind == .step {
+                record.isFinal = checkpoint.isFinal && !record.failure.isEmpty
+                record.undoneKey = checkpoint.undoneKey
+            }
             if engine.rules.pausesSteps, let exhaustion = checkpoint.exhaustion, record.kind == .step,
                 !record.failure.isEmpty
             {

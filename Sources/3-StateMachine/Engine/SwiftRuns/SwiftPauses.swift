@@ -10,13 +10,16 @@ import RaftoralTemporalMessages
 // The history shows nothing until the step has a record. A reset runs the step anew, and continue-as-new drops it. A split and a
 // change of the owner keep the pause.
 extension SwiftPart {
-    package var pausedSteps: [PendingActivity] { run.state.swiftPauses.compactMap(\.step).filter(\.isExhausted) }
+    /// An ended run keeps them, for the verdict on running it again.
+    package var unfinishedPauses: [SwiftPause] { run.state.swiftPauses }
+    private var pauses: [SwiftPause] { run.isRunning ? unfinishedPauses : [] }
+    package var pausedSteps: [PendingActivity] { pauses.compactMap(\.step).filter(\.isExhausted) }
 
     /// An owner has to run the body of a step, although no event says so.
-    var hasRetriedStep: Bool { run.state.swiftPauses.contains { $0.step?.isExhausted == false } }
+    var hasRetriedStep: Bool { pauses.contains { $0.step?.isExhausted == false } }
 
     var byteCount: Int { run.state.swiftPauses.reduce(0) { $0 + ($1.step?.byteCount ?? 0) } }
-    var deadline: Int64? { run.state.swiftPauses.compactMap(\.deadline).min() }
+    var deadline: Int64? { pauses.compactMap(\.deadline).min() }
 
     func advance(_ change: inout Change) {
         let due = deadline
@@ -26,14 +29,10 @@ extension SwiftPart {
         end(by: record(of: pause, nil, change), change)
     }
 
-    func didClose(_: borrowing Change) {
-        guard run.isSwiftWorkflow else { return }
-        run.state.swiftPauses = []
-        run.function?.pauses = [:]
-    }
+    func didClose(_: borrowing Change) { run.function?.pauses = [:] }
 
     /// Gives the runtime's view of the run the pauses of the state.
-    func followPauses() { for pause in run.state.swiftPauses { run.function?.pauses[pause.position] = pause.view } }
+    func followPauses() { for pause in pauses { run.function?.pauses[pause.position] = pause.view } }
 
     func forgetPause(at position: UInt32) {
         guard run.function?.pauses.removeValue(forKey: position) != nil else { return }
@@ -65,7 +64,10 @@ extension SwiftPart {
                 throw .invalid("the run cannot record this result: \(error)")
             }
             end(by: record, change)
-        case .fail: end(by: record(of: pause, nil, change), change)
+        case .fail:
+            var record = record(of: pause, nil, change)
+            record.isFinal = true
+            end(by: record, change)
         case .retry, .unspecified, .unrecognized:
             pause.step?.endPause()
             keep(pause)
@@ -82,6 +84,7 @@ extension SwiftPart {
             epoch: run.state.function?.epoch ?? 0, index: change.index, timeMilliseconds: change.now,
             fireAtMilliseconds: 0, isPending: false)
         if result == nil { record.begunCount = pause.begunCount }
+        record.undoneKey = pause.undoneKey
         return record
     }
 
@@ -113,7 +116,9 @@ extension SwiftCommands {
         try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))
         step.pause = ActivityPause(exhaustedAt: change.now, id: change.index.rawValue)
         engine.update(run, &change) { run, _ in
-            run.swift.keep(SwiftPause(position: record.position, begunCount: record.begunCount, step: step))
+            run.swift.keep(
+                SwiftPause(
+                    position: record.position, begunCount: record.begunCount, step: step, undoneKey: record.undoneKey))
             run.trouble.clear(at: record.position)
             run.swiftMemory.effects.append(.waiting(run.id))
         }

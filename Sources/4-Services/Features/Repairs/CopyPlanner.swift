@@ -3,7 +3,7 @@ import RaftoralMessages
 
 /// Judges a new start with the input of a run. All its steps get new keys, so nothing of the family may still be in effect.
 ///
-/// Only durable functions and their children count: the histories of other workflows do not say what is undone.
+/// Only durable functions, Swift's bound sagas and their children count: other histories do not say what is undone.
 struct CopyPlanner {
     /// Histories that the verdict on a copy reads. A function with more failed descendants and resets needs consent.
     static let checkedHistoryCountMax = 1_000
@@ -42,7 +42,7 @@ struct CopyPlanner {
             plan.doubt(.sameInput, "The new run would get the first input, without these messages: \(messages).")
         }
         if let undone = list(.undone, \.name) { plan.add(warnings: ["These steps count as undone: \(undone)."]) }
-        guard steps.isOfFunction else { return plan }
+        guard steps.recordsCompensations else { return plan }
         plan.checkWanted(newest)
         if let parent = run.state.parent?.execution.workflowID {
             plan.doubt(
@@ -83,7 +83,7 @@ struct CopyPlanner {
         -> RunSteps
     {
         let (id, own) = (run.request.workflowID, try read(run))
-        if let step = own.all.first(where: { $0.isCompensation && $0.outcome != .completed }) {
+        if let step = (own.all + own.paused).first(where: { $0.isCompensation && $0.outcome != .completed }) {
             plan.refuse(
                 "The compensation '\(step.name)' of '\(id)' has not completed, so a new start would repeat a step that is "
                     + "still in effect. Let it finish, or retry it. If you have undone the step by hand, start the workflow by its type."
@@ -94,7 +94,7 @@ struct CopyPlanner {
         var children: [String: String] = [:]
         // A reset forgets steps, but does not undo them. It keeps their keys, so a later compensation counts for them.
         while let steps = next {
-            counts = counts || steps.isOfFunction
+            counts = counts || steps.recordsCompensations
             for step in steps.all where step.isCompensation && step.outcome == .completed {
                 plan.add(.compensated, step)
                 undoers[step.undoneKey] = step.name
@@ -125,14 +125,14 @@ struct CopyPlanner {
     /// - Parameter undoers: the names of completed compensations, by the ids of their steps.
     private func add(_ steps: RunSteps, _ undoers: [String: String], to plan: inout RepairPlan) {
         // The step of `ctx.now()` has no effect.
-        for step in steps.all
+        for step in steps.all + steps.paused
         where !step.isCompensation && !step.wasRefused && !(step.isOfFunction && step.name == "now") {
             if step.hasSingleUseID {
                 plan.doubt(
                     .actsOnce,
                     "The copy fails if it starts a child with a used id: \(step.key). Deploy the option reuse first.")
             }
-            if step.kind == .activity, let undoer = undoers[step.key] {
+            if step.kind == .activity || step.kind == .step, let undoer = undoers[step.key] {
                 plan.add(.undone, RepeatedStep(kind: "step", name: "\(step.name) (by \(undoer))", count: 1))
             } else if step.kind != .cancellation, step.kind != .child || step.outcome == .completed {
                 let kind = step.kind == .activity ? "step" : step.kind == .child ? "child" : step.kind.rawValue

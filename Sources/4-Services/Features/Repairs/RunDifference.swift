@@ -37,6 +37,10 @@ struct RunDifference {
             }
             if point.retried.contains(step.eventID) { checkDecisions(about: step, steps.timeline) }
         }
+        for step in steps.paused {
+            if step.isCompensation, point.reason != .stop { self.plan.add(.compensated, step) }
+            if point.reason == .choice { self.plan.add(.retried, step) } else { retry(step, isResumed: true) }
+        }
         for timer in steps.timeline.timers { compare(timer, at: milliseconds) }
         compareMessages(steps.timeline, of: run)
         compareTasks(steps)
@@ -86,7 +90,7 @@ struct RunDifference {
             ])
         }
         // Go's SDK makes the ids of children from the run id, and knows which one to take after a reset.
-        if step.key.includes(run.state.runID), !step.key.hasPrefix(run.state.runID + "_") {
+        if step.kind != .step, step.key.includes(run.state.runID), !step.key.hasPrefix(run.state.runID + "_") {
             doubt(
                 .sameInput,
                 "The id of \(step.title) contains the run id. If the code makes it so, the new run cannot replay it.")

@@ -17,7 +17,7 @@ struct RunStep {
 
     let kind: Kind
     let name: String
-    /// The id of an activity or a child, or the service of a Nexus operation.
+    /// The id of an activity or a child, the service of a Nexus operation, or the idempotency key of a Swift step.
     let key: String
     let eventID: Int64
     /// The `WorkflowTaskCompleted` event of the task that began it. In a Swift run, its own event.
@@ -38,7 +38,7 @@ struct RunStep {
     var isFinalFailure = false
     /// It has said that it has not acted. After any other failure, only the answer may have been lost.
     var wasRefused = false
-    /// Of a compensation: the id of its step. Empty: the SDK could not tell.
+    /// Of a compensation: the `key` of its step. Empty: the SDK could not tell.
     var undoneKey = ""
     /// No second run can start this child.
     var hasSingleUseID = false
@@ -59,7 +59,7 @@ struct RunStep {
     var hasEnded: Bool { endID != .max }
     /// Durable functions give their steps such ids, from which the idempotency keys follow.
     var isOfFunction: Bool { kind == .activity && key.includes("#") }
-    var isCompensation: Bool { isOfFunction && key.hasPrefix("undo ") }
+    var isCompensation: Bool { !undoneKey.isEmpty || isOfFunction && key.hasPrefix("undo ") }
     /// The events that a history must lack for the step to get another outcome. A child stays, and is repaired itself.
     var outcomeIDs: [Int64] { hasEnded ? [startedID, endID].compactMap { $0 } : [] }
 }
@@ -68,6 +68,8 @@ struct RunStep {
 struct RunSteps {
     /// In the order of their first events.
     private(set) var all: [RunStep] = []
+    /// The Swift steps that have paused, and have no event yet.
+    private(set) var paused: [RunStep] = []
     private(set) var timeline = RunTimeline()
     /// The markers of patches and versions, with the start of their details.
     private(set) var patches: [(text: String, eventID: Int64)] = []
@@ -79,18 +81,20 @@ struct RunSteps {
     /// The run of which a reset or a repair has made this one.
     private(set) var baseRunID: String?
     /// The code has failed the workflow, and has said that a retry would not help.
-    private(set) var hasFinalFailure = false
+    private(set) var hasFinalFailure: Bool
     let hasTimedOut: Bool
     private var indexes: [Int64: Int] = [:]
 
     /// Precondition: the history is whole.
     init(of run: Execution) {
         hasTimedOut = run.state.status == .timedOut
+        hasFinalFailure = run.state.function?.hasFinalFailure == true
+        let keys = run.function.map(StepKeys.init)
         for id in stride(from: 1, through: run.history.count, by: 1) {
             guard let whole = run.history.event(id), let event = whole.attributes else { continue }
             let record = run.isSwiftWorkflow ? whole.checkpoint : nil
             timeline.read(whole, id, record)
-            if let record, record.kind == .step { read(step: record, id) }
+            if let record, record.kind == .step { read(step: record, key: keys?[record.position] ?? "", id) }
             readBeginning(event, id)
             readProgress(event, id)
             if let record, let begunID = timeline.firstEvent(afterBeginningOf: record.position) {
@@ -103,7 +107,17 @@ struct RunSteps {
             change(start.initiatedEventID) { $0.child = start.workflowExecution }
         }
         readAttempts(of: run)
+        paused = run.swift.unfinishedPauses.map {
+            RunStep(
+                kind: .step, name: $0.step?.attributes.activityType.name ?? "", key: keys?[$0.position] ?? "",
+                eventID: .max,
+                taskID: .max, begunID: .max, isInDoubt: true, allowsRetries: $0.step?.isSingleAttempt == false,
+                undoneKey: $0.undoneKey)
+        }
     }
+
+    /// The history says which steps are undone.
+    var recordsCompensations: Bool { isOfFunction || (all + paused).contains(where: \.isCompensation) }
 
     subscript(eventID: Int64) -> RunStep? { indexes[eventID].map { all[$0] } }
 
@@ -132,11 +146,15 @@ struct RunSteps {
         }
     }
 
-    private mutating func read(step record: HistoryEvent, _ id: Int64) {
-        add(.step, record.key, "", id)
+    private mutating func read(step record: HistoryEvent, key: String, _ id: Int64) {
+        add(.step, record.key, key, id)
         end(id, record.failure.isEmpty ? .completed : .failed, id, Temporal.Failure(message: record.failure).encoded())
-        // Its failure is only a text, which may be that of a timeout.
-        change(id) { $0.isInDoubt = !record.failure.isEmpty }
+        change(id) {
+            // Its failure is only a text, which may be that of a timeout.
+            $0.isInDoubt = !record.failure.isEmpty
+            $0.isFinalFailure = record.isFinal
+            $0.undoneKey = record.undoneKey
+        }
         joinAdjacentFailure(id)
     }
 
@@ -181,7 +199,7 @@ struct RunSteps {
             isOfFunction = NumberedFields(task.sdkMetadata[...]).text(3).hasPrefix("raftoral-")
         case .workflowTaskFailedEventAttributes(let task) where task.cause == .resetWorkflow: baseRunID = task.baseRunID
         case .workflowExecutionFailedEventAttributes(let end):
-            hasFinalFailure = isOfFunction || FailureChain(end.failure).isFinal
+            hasFinalFailure = hasFinalFailure || isOfFunction || FailureChain(end.failure).isFinal
         default: return
         }
     }

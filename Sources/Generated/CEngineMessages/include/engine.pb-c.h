@@ -3052,10 +3052,14 @@ struct  Raftoral__Engine__FunctionState
    * it has failed with the error of a step that had no attempt left. From protocol level 10 on
    */
   protobuf_c_boolean has_used_up_attempts;
+  /*
+   * its code has failed it on purpose. From protocol level 10 on
+   */
+  protobuf_c_boolean has_final_failure;
 };
 #define RAFTORAL__ENGINE__FUNCTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__function_state__descriptor) \
-    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0 }
+    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0 }
 
 
 /*
@@ -3073,10 +3077,14 @@ struct  Raftoral__Engine__SwiftPause
    * no event has scheduled it, and no queue has it
    */
   Raftoral__Engine__PendingActivity *step;
+  /*
+   * of a bound compensation: the idempotency key of its step
+   */
+  char *undone_key;
 };
 #define RAFTORAL__ENGINE__SWIFT_PAUSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__swift_pause__descriptor) \
-    , 0, 0, NULL }
+    , 0, 0, NULL, (char *)protobuf_c_empty_string }
 
 
 /*

@@ -1662,10 +1662,14 @@ struct  Raftoral__WorkflowEnd
    * with COMPLETED: the workflow continues as new. From protocol level 7 on
    */
   Raftoral__NextRun *next;
+  /*
+   * with FAILED: the code has said that a retry would not help. From protocol level 10 on
+   */
+  protobuf_c_boolean is_final;
 };
 #define RAFTORAL__WORKFLOW_END__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_end__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL, 0 }
 
 
 /*
@@ -1717,10 +1721,18 @@ struct  Raftoral__WorkflowCheckpoint
    * the failure is that of a step's last attempt, so it may pause. From protocol level 10 on
    */
   Raftoral__StepExhaustion *exhaustion;
+  /*
+   * the step has said that a retry would not help. From protocol level 10 on
+   */
+  protobuf_c_boolean is_final;
+  /*
+   * of a bound compensation: the idempotency key of its step. From protocol level 10 on
+   */
+  char *undone_key;
 };
 #define RAFTORAL__WORKFLOW_CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_checkpoint__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, 0, (char *)protobuf_c_empty_string }
 
 
 /*

@@ -1,0 +1,22 @@
+"""The examples of docs/functions/changing-code.md."""
+
+import raftoral
+
+from .services import send_mail
+from .steps import charge
+
+app = raftoral.App("orders", build="1.1", on_max_attempts="pause")
+
+
+@app.function
+async def order(ctx: raftoral.Context, cents: int) -> str:
+    receipt = await ctx.step(charge, cents)
+    if ctx.patched("mail-receipt"):
+        await ctx.step(send_mail, receipt)
+    await ctx.receive("packed", timeout=3600)
+    return receipt
+
+
+def check_replay() -> None:
+    count = raftoral.testing.replay(app, "runs.jsonl")
+    print(f"{count} runs replay")

@@ -1,0 +1,19 @@
+// The examples of docs/functions/changing-code.md.
+
+import { App } from "raftoral";
+import { replay } from "raftoral/testing";
+import { bank, sendMail } from "./services";
+
+export const app = new App("orders", { build: "1.1", onMaxAttempts: "pause" });
+
+export const order = app.function("order", async (ctx, cents: number) => {
+  const receipt = await ctx.step("charge", ({ key }) => bank.charge(cents, { idempotencyKey: key }));
+  if (ctx.patched("mail-receipt")) await ctx.step("mail", () => sendMail(receipt));
+  await ctx.receive("packed", { timeout: "1h" });
+  return receipt;
+});
+
+export async function checkReplay(): Promise<void> {
+  const count = await replay(app, "runs.jsonl");
+  console.log(`${count} runs replay`);
+}

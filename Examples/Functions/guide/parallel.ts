@@ -1,0 +1,38 @@
+// The examples of docs/functions/parallel.md.
+
+import { App } from "raftoral";
+import { sendMail, warehouse } from "./services";
+
+export const app = new App("fulfillment", { onMaxAttempts: "pause" });
+
+export const reserveAll = app.function("reserveAll", async (ctx, items: string[]) => {
+  const steps = items.map((item) => ctx.step(`reserve-${item}`, () => warehouse.reserve(item)));
+  return await Promise.all(steps);
+});
+
+export const track = app.function("track", async (ctx) => {
+  const delivery = async (): Promise<string> => {
+    await ctx.receive("collected");
+    await ctx.receive("delivered");
+    return "on time";
+  };
+  return (await ctx.race([delivery, ctx.sleep("5d")])) ?? "late";
+});
+
+export const askForReview = app.function("askForReview", async (ctx, orderId: string) => {
+  await ctx.sleep("14d");
+  await ctx.step("mail", () => sendMail(`please review ${orderId}`));
+});
+
+export const fulfill = app.function("fulfill", async (ctx, items: string[]) => {
+  const reservations = await ctx.child(reserveAll, items);
+  await ctx.startChild(askForReview.options({ id: `review-${ctx.id}` }), ctx.id);
+  return reservations;
+});
+
+const ship = app.remote<[label: string], string>("ship", { queue: "shipping" });
+
+export const dispatch = app.function("dispatch", async (ctx, item: string) => {
+  const label = await ctx.activity<string>("print_label", [item], { queue: "labels" });
+  return await ctx.child(ship, label);
+});

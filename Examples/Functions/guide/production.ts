@@ -1,0 +1,52 @@
+// The examples of docs/functions/production.md.
+
+import { strict as assert } from "node:assert";
+import { once } from "node:events";
+import { deflateSync, inflateSync } from "node:zlib";
+import { App, type Codec, type Handle, type Middleware } from "raftoral";
+import { bank, sendMail } from "./services";
+
+export const app = new App("shop", { onMaxAttempts: "pause" });
+
+export const buy = app.function("buy", async (ctx, customer: string, cents: number) => {
+  ctx.setAttributes({ Customer: customer });
+  ctx.logger.info(`charging ${customer}`);
+  return await ctx.step("charge", ({ key }) => bank.charge(cents, { idempotencyKey: key }), { queue: "bank" });
+});
+
+export async function placeOrder(orderId: string, customer: string, cents: number): Promise<Handle<string>> {
+  return await buy.options({ id: orderId, fairnessKey: customer }).start(customer, cents);
+}
+
+app.function("report", (ctx) => ctx.step("mail", () => sendMail("the daily report")), { schedule: "0 9 * * *" });
+
+const logAttempt: Middleware = async (attempt, next) => {
+  console.info(`${attempt.workflowId}: ${attempt.name}, attempt ${attempt.number}`);
+  return await next();
+};
+
+export const compression: Codec = {
+  encode: (payloads) =>
+    payloads.map(({ metadata, data }) => ({
+      metadata: { ...metadata, encoding: Buffer.from("binary/deflated"), inner: metadata?.encoding ?? Buffer.of() },
+      data: deflateSync(data ?? ""),
+    })),
+  decode: (payloads) =>
+    payloads.map((payload) => {
+      const { inner, ...metadata } = payload.metadata ?? {};
+      return inner ? { metadata: { ...metadata, encoding: inner }, data: inflateSync(payload.data ?? "") } : payload;
+    }),
+};
+
+export async function workerMain(): Promise<void> {
+  const worker = await app.serve(undefined, { queues: ["bank"], middleware: [logAttempt], codec: compression });
+  await once(process, "SIGTERM");
+  await worker.close();
+}
+
+export async function clientMain(): Promise<void> {
+  const connection = await app.connect(undefined, { codec: compression });
+  const run = await placeOrder("order-7", "ada", 900);
+  assert.equal(await run.result(), "receipt for 900");
+  await connection.close();
+}

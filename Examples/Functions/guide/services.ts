@@ -1,0 +1,50 @@
+// Stand-ins for the services that the examples call. They list their effects in `journal`.
+
+export const journal: string[] = [];
+const charges = new Map<string, number>();
+
+export const bank = {
+  async charge(cents: number, { idempotencyKey }: { idempotencyKey: string }): Promise<string> {
+    if (!charges.has(idempotencyKey)) {
+      charges.set(idempotencyKey, cents);
+      journal.push(`charged ${cents}`);
+    }
+    return `receipt for ${charges.get(idempotencyKey)}`;
+  },
+
+  /** Also blocks the key, so that a charge that arrives late has no effect. */
+  async refund({ chargeKey }: { chargeKey: string }): Promise<void> {
+    if (charges.get(chargeKey)) journal.push(`refunded ${charges.get(chargeKey)}`);
+    charges.set(chargeKey, 0);
+  },
+};
+
+export const warehouse = {
+  async reserve(item: string): Promise<string> {
+    journal.push(`reserved ${item}`);
+    return `reservation of ${item}`;
+  },
+
+  async release(item: string): Promise<void> {
+    journal.push(`released ${item}`);
+  },
+
+  async count(shelves: string[], { signal }: { signal: AbortSignal }): Promise<number> {
+    signal.throwIfAborted();
+    return 10 * shelves.length;
+  },
+
+  async deliveryDays(_country: string): Promise<number> {
+    return 2;
+  },
+};
+
+export const model = {
+  async *generate(_question: string): AsyncGenerator<string> {
+    for (const token of ["It ", "ships ", "today."]) yield token;
+  },
+};
+
+export async function sendMail(text: string): Promise<void> {
+  journal.push(`mailed ${text}`);
+}

@@ -1,0 +1,72 @@
+"""The examples of docs/functions/steps.md."""
+
+from datetime import timedelta
+
+import raftoral
+
+from .services import bank, send_mail, warehouse
+
+app = raftoral.App("payments", on_max_attempts="pause")
+
+
+def charge(cents: int) -> str:
+    return bank.charge(cents, idempotency_key=raftoral.attempt().key)
+
+
+@app.function
+async def pay(ctx: raftoral.Context, cents: int) -> str:
+    return await ctx.step(charge, cents)
+
+
+async def pay_once() -> None:
+    run = await pay.options(id="payment-7").start(900)
+    assert await run.result() == "receipt for 900"
+
+    duplicate = await pay.options(id="payment-7").start(500)
+    assert await duplicate.result() == "receipt for 900"
+
+
+@app.function
+async def pay_invoices(ctx: raftoral.Context, invoices: dict[str, int]) -> None:
+    for number, cents in invoices.items():
+        await ctx.options(name=f"charge-{number}").step(charge, cents)
+
+
+def estimate(country: str) -> int:
+    if country == "AQ":
+        raise raftoral.Failed("we do not deliver there", type="NoDelivery")
+    return warehouse.delivery_days(country)
+
+
+@app.function
+async def delivery_time(ctx: raftoral.Context, country: str) -> str:
+    try:
+        days = await ctx.options(attempts=3, backoff=2, on_max_attempts="fail").step(estimate, country)
+        return f"{days} days"
+    except raftoral.StepFailed as error:
+        if error.type == "NoDelivery":
+            raise
+        return "about a week"
+
+
+def count(shelves: list[str]) -> int:
+    total = 0
+    for shelf in shelves:
+        if raftoral.attempt().is_aborted:
+            raise InterruptedError
+        total += warehouse.count(shelf)
+    return total
+
+
+@app.function
+async def take_stock(ctx: raftoral.Context, shelves: list[str]) -> int:
+    return await ctx.options(timeout=timedelta(hours=1)).step(count, shelves)
+
+
+@app.function
+async def follow_up(ctx: raftoral.Context) -> str:
+    survey_id = str(ctx.uuid())
+    ordered = await ctx.now()
+    await ctx.sleep(timedelta(days=7 + ctx.random()))
+    await ctx.step(send_mail, f"survey {survey_id} about your order of {ordered.isoformat()}")
+    return survey_id

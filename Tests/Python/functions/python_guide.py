@@ -1,0 +1,252 @@
+"""Checks the guide's Python examples. test_guide.py runs this file with a test server; Tests/TypeScript/guide.test.js is its twin."""
+
+import asyncio
+import contextlib
+import functools
+import os
+import signal
+import subprocess
+import threading
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+from unittest import mock
+
+import pytest
+import raftoral
+from guide import changes, messages, parallel, production, sagas, steps, streams
+from guide.services import bank, journal, model, warehouse
+from raftoral.testing import serve, serve_blocking
+
+PATIENCE = 120
+DONE = ["reserved pen", "reserved ink", "charged 900"]
+UNDONE = ["refunded 900", "released ink", "released pen"]
+
+
+def in_event_loop(test: Callable[..., Awaitable[None]]) -> Callable[..., None]:
+    return functools.wraps(test)(lambda **fixtures: asyncio.run(asyncio.wait_for(test(**fixtures), PATIENCE)))
+
+
+def command(line: str, *words: str) -> str:
+    return subprocess.check_output(["raftoral", *line.split(), *words], text=True, timeout=PATIENCE)
+
+
+def effects() -> list[str]:
+    """Those since the last call."""
+    return [journal.pop(0) for _ in range(len(journal))]
+
+
+async def until(condition: Callable[[], object]) -> None:
+    deadline = time.monotonic() + PATIENCE
+    while not condition():
+        assert time.monotonic() < deadline
+        await asyncio.sleep(0.02)
+
+
+async def result(function: raftoral.Function[..., Any], *arguments: object) -> Any:
+    return await (await function.start(*arguments)).result()
+
+
+@in_event_loop
+async def test_a_charge_whose_response_is_lost_acts_once() -> None:
+    async def lose_first_response(attempt: raftoral.Attempt, call_next: Callable[[], Awaitable[object]]) -> object:
+        response = await call_next()
+        if attempt.number == 1:
+            raise ConnectionError
+        return response
+
+    async with serve(steps.app, middleware=[lose_first_response]):
+        await steps.pay_once()
+        await result(steps.pay_invoices, {"a": 5, "b": 5})
+    assert effects() == ["charged 900", "charged 5", "charged 5"]
+
+
+@in_event_loop
+async def test_steps_fall_back_fail_and_repeat_their_values() -> None:
+    async with serve(steps.app):
+        assert await result(steps.delivery_time, "NO") == "2 days"
+        with mock.patch.object(warehouse, "delivery_days", side_effect=ConnectionError) as broken:
+            assert await result(steps.delivery_time, "NO") == "about a week" and broken.call_count == 3
+        with pytest.raises(raftoral.RunFailed, match="do not deliver"):
+            await result(steps.delivery_time, "AQ")
+        assert await result(steps.take_stock, ["a", "b"]) == 20
+        survey_id = await result(steps.follow_up)
+        assert effects()[0].startswith(f"mailed survey {survey_id} about your order of 2")
+
+
+@in_event_loop
+async def test_a_cancellation_stops_a_step_in_a_thread() -> None:
+    def count_until_aborted(shelf: str) -> int:
+        asyncio.run(until(lambda: raftoral.attempt().is_aborted))
+        return 0
+
+    with mock.patch.object(warehouse, "count", side_effect=count_until_aborted) as count:
+        async with serve(steps.app):
+            run = await steps.take_stock.start(["a", "b"])
+            await until(lambda: count.called)
+            await run.cancel()
+            with pytest.raises(raftoral.RunFailed, match="Cancelled"):
+                await run.result()
+    count.assert_called_once()
+
+
+@in_event_loop
+async def test_messages_reach_their_workflows() -> None:
+    async with serve(messages.app):
+        run = await messages.purchase.start(900)
+        await messages.approve(run.id)
+        assert await run.result() == "receipt for 900"
+        run = await messages.purchase.start(800)
+        await messages.review.start(run.id, 800)
+        assert await run.result() == "receipt for 800"
+        await messages.raise_funds()
+        with pytest.raises(raftoral.RunFailed, match="validator"):
+            await (await messages.fundraiser.start(1)).update("donate", -1)
+    assert effects() == ["charged 900", "charged 800", "charged 400", "charged 700"]
+
+
+@in_event_loop
+async def test_a_card_keeps_its_points_when_it_continues_as_new() -> None:
+    command("namespace create short")
+    command("namespace update short --max-history-events 100")
+    async with serve(messages.app, namespace="short"):
+        card = messages.loyalty_card.handle("card-ada")
+        for total in range(1, 21):
+            await messages.earn("ada", 1)
+            assert await card.query("points") == total
+        await card.terminate()
+    assert card.id in command("workflow list -n short --query", "ExecutionStatus = 'ContinuedAsNew'")
+
+
+@in_event_loop
+async def test_parallel_work_and_children_complete() -> None:
+    async with serve(parallel.app, namespace="default"):
+        assert await result(parallel.fulfill.options(id="f"), ["pen", "ink"]) == ["reservation of pen", "reservation of ink"]
+        await parallel.ask_for_review.handle("review-f").result()
+        assert sorted(effects()) == ["mailed please review f", "reserved ink", "reserved pen"]
+        run = await parallel.track.options(signal=("collected", None)).start()
+        await run.signal("delivered")
+        assert await run.result() == "on time" and await result(parallel.track) == "late"
+        assert await result(parallel.dispatch, "pen") == "shipped with the label of pen"
+
+
+@in_event_loop
+async def test_a_saga_compensates_unless_it_succeeds_or_is_terminated() -> None:
+    async with serve(sagas.app, parallel.app) as environment:
+
+        async def waiting() -> raftoral.Handle[str]:
+            run = await sagas.checkout.start(["pen", "ink"], 900)
+            await environment.skip(600)
+            assert effects() == DONE
+            return run
+
+        await (run := await waiting()).signal("approval", True)
+        assert await run.result() == "receipt for 900" and effects() == []
+        await (run := await waiting()).signal("approval", False)
+        with pytest.raises(raftoral.RunFailed, match="not approved"):
+            await run.result()
+        assert effects() == UNDONE
+        assert await sagas.cancel_order((await waiting()).id) == "Cancelled" and effects() == UNDONE
+        await sagas.abandon_order((await waiting()).id)
+        with pytest.raises(raftoral.RunFailed, match="TimedOut"):
+            await result(sagas.hold, "pen")
+        assert effects() == ["reserved pen", "released pen"]
+
+
+@in_event_loop
+async def test_a_reader_drops_a_failed_attempt_and_resumes() -> None:
+    screen = streams.Screen()
+
+    async def broken() -> AsyncIterator[str]:
+        yield "Maybe "
+        await until(lambda: screen.text)
+        raise ConnectionError
+
+    with mock.patch.object(model, "generate", side_effect=[broken(), model.generate("")]):
+        async with serve(streams.app):
+            run = await streams.reply.start("When?")
+            text, _ = await asyncio.gather(run.result(), streams.show(run.id, screen))
+            assert screen.text == text == "It ships today."
+            await streams.show(run.id, resumed := streams.Screen(cursor=screen.cursor))
+            assert resumed.text == ""
+
+
+def test_a_blocking_handle_has_the_same_methods() -> None:
+    with serve_blocking(messages.app, streams.app) as client:
+        assert [chunk.value for chunk in client.start(streams.reply, "When?").stream()] == ["It ", "ships ", "today."]
+        run = client.start(messages.fundraiser, 1000)
+        assert run.update("donate", 5) == "receipt for 5" and run.query("total") == 5 and effects() == ["charged 5"]
+        run.terminate()
+        assert run.status() == "terminated"
+        (run := client.start(messages.fundraiser, 1000)).cancel()
+        with pytest.raises(raftoral.RunFailed, match="Cancelled"):
+            run.result()
+
+
+@in_event_loop
+async def test_only_new_orders_take_the_patch_of_a_new_build(capsys: pytest.CaptureFixture[str]) -> None:
+    former = raftoral.App("orders", on_max_attempts="pause")
+
+    @former.function
+    async def order(ctx: raftoral.Context, cents: int) -> None:
+        await ctx.step(steps.charge, cents)
+        await ctx.receive("packed", timeout=3600)
+
+    async with serve(former, namespace="default") as environment:
+        await order.options(id="old").start(1)
+        await environment.skip(600)
+    async with changes.app.serve():
+        await until(lambda: "orders" in command("deployment list"))
+        command("deployment set-current orders --build 1.1")
+        for name, cents in ("old", 1), ("new", 2):
+            assert await result(changes.order.options(id=name, signal=("packed", None)), cents) == f"receipt for {cents}"
+    assert effects() == ["charged 1", "charged 2", "mailed receipt for 2"]
+    command("export --out runs.jsonl --query", "TaskQueue = 'orders'")
+    changes.check_replay()
+    assert capsys.readouterr().out == "2 runs replay\n"
+
+
+async def check_limit() -> None:
+    gate = threading.Event()
+
+    def hold_first(cents: int, idempotency_key: str) -> str:
+        journal.append(f"began {cents}")
+        assert cents != 1 or gate.wait(PATIENCE)
+        return "receipt"
+
+    command("limit set 1 --task-queue bank --per-key")
+    with mock.patch.object(bank, "charge", hold_first), contextlib.ExitStack() as cleanup:
+        cleanup.callback(gate.set)
+        async with production.app.connect(codec=production.Compression()):
+            await production.place_order("first", "ada", 1)
+            await until(lambda: "began 1" in journal)
+            second = await production.place_order("second", "ada", 2)
+            await (await production.place_order("other", "grace", 3)).result()
+            assert "began 2" not in journal
+            gate.set()
+            assert await second.result() == "receipt"
+
+
+def test_a_worker_serves_clients_until_sigterm(caplog: pytest.LogCaptureFixture) -> None:
+    """Comes last, because a schedule without a worker would keep the server from skipping time."""
+
+    @in_event_loop
+    async def call() -> None:
+        try:
+            await production.client_main()
+            assert production.find_receipt("order-7") == "receipt for 900" and production.find_receipt("order-8") is None
+            await check_limit()
+            command("schedule trigger shop/report")
+            await until(lambda: "mailed the daily report" in journal)
+        finally:
+            production.on_shutdown()
+            os.kill(os.getpid(), signal.SIGTERM)
+
+    with caplog.at_level("INFO"), ThreadPoolExecutor(1) as thread:
+        calls = thread.submit(call)
+        production.worker_main()
+        calls.result()
+    assert {"charging ada", "order-7: charge, attempt 1"} <= set(caplog.messages)
+    assert "order-7" in command("workflow list --query", "Customer = 'ada'")
+    assert "binary/zlib" in command("workflow history order-7")

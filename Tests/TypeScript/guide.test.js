@@ -1,0 +1,207 @@
+// Checks the guide's TypeScript examples. test_guide.py runs this file with a test server; python_guide.py is its twin.
+
+const { deepStrictEqual: equal, match, ok, rejects } = require("node:assert");
+const { execFileSync } = require("node:child_process");
+const { once } = require("node:events");
+const { readFileSync } = require("node:fs");
+const { test } = require("node:test");
+const { setTimeout: sleep } = require("node:timers/promises");
+const { transpile } = require("/usr/share/nodejs/typescript");
+const { App } = require("raftoral");
+const { serve } = require("raftoral/testing");
+
+// `make check` checks the types, which takes much longer than removing them.
+require.extensions[".ts"] = (module, path) =>
+  module._compile(transpile(readFileSync(path, "utf8"), { module: "commonjs", target: "es2022" }), path);
+const example = (name) => require(`../../Examples/Functions/guide/${name}.ts`);
+const { bank, journal, model, warehouse } = example("services");
+
+const PATIENCE = 120_000;
+const DONE = ["reserved pen", "reserved ink", "charged 900"];
+const UNDONE = ["refunded 900", "released ink", "released pen"];
+const command = (line, ...words) => String(execFileSync("raftoral", [...line.split(" "), ...words], { timeout: PATIENCE }));
+const effects = () => journal.splice(0);
+const result = async (fn, ...args) => (await fn.start(...args)).result();
+
+async function until(condition) {
+  for (const deadline = performance.now() + PATIENCE; !condition(); await sleep(20)) ok(performance.now() < deadline);
+}
+
+async function served(t, apps, options) {
+  const environment = await serve(apps, options);
+  t.after(environment.close);
+  return environment;
+}
+
+example("purchase.test");
+
+test("a charge whose response is lost acts once", async (t) => {
+  const { app, payOnce, payInvoices } = example("steps");
+  const loseFirstResponse = async (attempt, next) => {
+    const response = await next();
+    if (attempt.number === 1) throw new Error("lost");
+    return response;
+  };
+  await served(t, app, { middleware: [loseFirstResponse] });
+  await payOnce();
+  await result(payInvoices, { a: 5, b: 5 });
+  equal(effects(), ["charged 900", "charged 5", "charged 5"]);
+});
+
+test("steps fall back, fail and repeat their values", async (t) => {
+  const { app, deliveryTime, takeStock, followUp } = example("steps");
+  await served(t, app);
+  equal(await result(deliveryTime, "NO"), "2 days");
+  const broken = t.mock.method(warehouse, "deliveryDays", () => Promise.reject(new Error("down")));
+  equal([await result(deliveryTime, "NO"), broken.mock.callCount()], ["about a week", 3]);
+  await rejects(result(deliveryTime, "AQ"), /do not deliver/);
+  equal(await result(takeStock, ["a", "b"]), 20);
+  const surveyId = await result(followUp);
+  ok(effects()[0].startsWith(`mailed survey ${surveyId} about your order of 2`));
+});
+
+test("a cancellation aborts a step", async (t) => {
+  const { app, takeStock } = example("steps");
+  const count = t.mock.method(warehouse, "count", (_, { signal }) => once(signal, "abort").then(() => signal.throwIfAborted()));
+  await served(t, app);
+  const run = await takeStock.start(["a"]);
+  await until(() => count.mock.callCount());
+  await run.cancel();
+  await rejects(run.result(), { type: "Cancelled" });
+});
+
+test("messages reach their workflows", async (t) => {
+  const { app, purchase, approve, review, raiseFunds, fundraiser } = example("messages");
+  await served(t, app);
+  const approved = await purchase.start(900);
+  await approve(approved.id);
+  equal(await approved.result(), "receipt for 900");
+  const reviewed = await purchase.start(800);
+  await review.start(reviewed.id, 800);
+  equal(await reviewed.result(), "receipt for 800");
+  await raiseFunds();
+  await rejects((await fundraiser.start(1)).update("donate", [-1]), /validator/);
+  equal(effects(), ["charged 900", "charged 800", "charged 400", "charged 700"]);
+});
+
+test("a card keeps its points when it continues as new", async (t) => {
+  const { app, loyaltyCard, earn } = example("messages");
+  command("namespace create short");
+  command("namespace update short --max-history-events 100");
+  await served(t, app, { namespace: "short" });
+  const card = loyaltyCard.handle("card-ada");
+  for (let total = 1; total <= 20; total++) {
+    await earn("ada", 1);
+    equal(await card.query("points"), total);
+  }
+  await card.terminate();
+  match(command("workflow list -n short --query", "ExecutionStatus = 'ContinuedAsNew'"), /card-ada/);
+});
+
+test("parallel work and children complete", async (t) => {
+  const { app, fulfill, askForReview, track, dispatch } = example("parallel");
+  await served(t, app, { namespace: "default" });
+  equal(await result(fulfill.options({ id: "f" }), ["pen", "ink"]), ["reservation of pen", "reservation of ink"]);
+  await askForReview.handle("review-f").result();
+  equal(effects().sort(), ["mailed please review f", "reserved ink", "reserved pen"]);
+  const run = await track.options({ signal: ["collected", null] }).start();
+  await run.signal("delivered");
+  equal([await run.result(), await result(track)], ["on time", "late"]);
+  equal(await result(dispatch, "pen"), "shipped with the label of pen");
+});
+
+test("a saga compensates unless it succeeds or is terminated", async (t) => {
+  const { app, checkout, hold, cancelOrder, abandonOrder } = example("sagas");
+  const environment = await served(t, [app, example("parallel").app]);
+  const waiting = async () => {
+    const run = await checkout.start(["pen", "ink"], 900);
+    await environment.skip("10m");
+    equal(effects(), DONE);
+    return run;
+  };
+  const approved = await waiting();
+  await approved.signal("approval", true);
+  equal([await approved.result(), effects()], ["receipt for 900", []]);
+  const refused = await waiting();
+  await refused.signal("approval", false);
+  await rejects(refused.result(), /not approved/);
+  equal(effects(), UNDONE);
+  equal([await cancelOrder((await waiting()).id), effects()], ["Cancelled", UNDONE]);
+  await abandonOrder((await waiting()).id);
+  await rejects(result(hold, "pen"), { type: "TimedOut" });
+  equal(effects(), ["reserved pen", "released pen"]);
+});
+
+test("a reader drops a failed attempt, and resumes", async (t) => {
+  const { app, reply, show } = example("streams");
+  const screen = { text: "" };
+  async function* broken() {
+    yield "Maybe ";
+    await until(() => screen.text);
+    throw new Error("down");
+  }
+  t.mock.method(model, "generate", broken, { times: 1 });
+  await served(t, app);
+  const run = await reply.start("When?");
+  const [text] = await Promise.all([run.result(), show(run.id, screen)]);
+  const resumed = { text: "", cursor: screen.cursor };
+  await show(run.id, resumed);
+  equal([text, screen.text, resumed.text], ["It ships today.", text, ""]);
+});
+
+test("only new orders take the patch of a new build", async (t) => {
+  const { app, order, checkReplay } = example("changes");
+  const former = new App("orders", { onMaxAttempts: "pause" });
+  const formerOrder = former.function("order", async (ctx, cents) => {
+    await ctx.step("charge", ({ key }) => bank.charge(cents, { idempotencyKey: key }));
+    await ctx.receive("packed", { timeout: "1h" });
+  });
+  const environment = await served(t, former, { namespace: "default" });
+  await formerOrder.options({ id: "old" }).start(1);
+  await environment.skip("10m");
+  await environment.close();
+  t.after((await app.serve()).close);
+  await until(() => command("deployment list").includes("orders"));
+  command("deployment set-current orders --build 1.1");
+  for (const [id, cents] of Object.entries({ old: 1, new: 2 })) {
+    equal(await result(order.options({ id, signal: ["packed", null] }), cents), `receipt for ${cents}`);
+  }
+  equal(effects(), ["charged 1", "charged 2", "mailed receipt for 2"]);
+  command("export --out runs.jsonl --query", "TaskQueue = 'orders'");
+  const log = t.mock.method(console, "log", () => {});
+  await checkReplay();
+  equal(log.mock.calls[0].arguments, ["2 runs replay"]);
+});
+
+async function checkLimit(t, placeOrder) {
+  let isOpen = false;
+  t.mock.method(bank, "charge", async (cents) => {
+    journal.push(`began ${cents}`);
+    await until(() => cents !== 1 || isOpen);
+    return "receipt";
+  });
+  command("limit set 1 --task-queue bank --per-key");
+  await placeOrder("first", "ada", 1);
+  await until(() => journal.includes("began 1"));
+  const second = await placeOrder("second", "ada", 2);
+  await (await placeOrder("other", "grace", 3)).result();
+  isOpen = true;
+  ok(!journal.includes("began 2"));
+  equal(await second.result(), "receipt");
+}
+
+// Comes last, because a schedule without a worker would keep the server from skipping time.
+test("a worker serves clients until SIGTERM", async (t) => {
+  const { workerMain, clientMain, placeOrder } = example("production");
+  const lines = [];
+  t.mock.method(console, "info", (line) => lines.push(line));
+  const worker = workerMain();
+  t.after(() => process.emit("SIGTERM") && worker);
+  await clientMain();
+  await checkLimit(t, placeOrder);
+  command("schedule trigger shop/report");
+  await until(() => journal.includes("mailed the daily report"));
+  ok(lines.includes("charging ada") && lines.includes("order-7: charge, attempt 1"));
+  match(command("workflow list --query", "Customer = 'ada'"), /order-7/);
+  match(command("workflow history order-7"), /binary\/deflated/);
+});

@@ -8,11 +8,13 @@ from manual.tutorial_reader import Reader, matches
 from support.reference_data import REPOSITORY
 
 TUTORIALS = REPOSITORY / "docs/tutorials"
+IN_PYTHON = sorted({page.stem for page in TUTORIALS.glob("*.md")} - {"other-languages"})
 
 
-@pytest.mark.parametrize("name", sorted({page.stem for page in TUTORIALS.glob("*.md")} - {"other-languages"}))
+@pytest.mark.parametrize("name", [*IN_PYTHON, pytest.param("../temporal/first-hour", id="temporal", marks=pytest.mark.variant)])
 @pytest.mark.long
-def test_a_python_tutorial_needs_no_other_client_than_raftoral(processes, name):
+def test_a_python_tutorial_needs_no_other_client_than_raftoral(processes, name, monkeypatch):
+    monkeypatch.setenv("PYTHONPATH", str(REPOSITORY / "SDKs/Python"), prepend=os.pathsep)
     if name == "agent" and not os.environ.get("RAFTORAL_LONG_TUTORIALS"):
         pytest.skip("it moves 60 MB: run make release-check PARTS=tutorials")
     text, reader = (TUTORIALS / f"{name}.md").read_text(), Reader(processes)

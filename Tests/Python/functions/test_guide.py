@@ -69,3 +69,11 @@ def test_the_guide_shows_every_public_call(language: str) -> None:
     # Members, calls, and what TypeScript takes from an attempt or puts into a codec.
     shown = set(re.findall(r"(?<=\.)\w+|\w+(?=[(<]| }|: \()", code))
     assert {"step", "key", "replay"} <= calls and calls - shown <= NOT_SHOWN
+
+
+@pytest.mark.parametrize("sources", ["Python/raftoral/**/*.py", "TypeScript/src/**/*.ts"])
+def test_an_sdk_has_the_messages_that_troubleshooting_quotes(sources: str) -> None:
+    section = (REPOSITORY / "docs/operating/troubleshooting.md").read_text().split("## Errors of durable functions")[1]
+    quoted = [text for cell in re.findall(r"^\| `(.*?)` \|", section, re.MULTILINE) for text in cell.split("`, `")]
+    code = "".join(path.read_text() for path in (REPOSITORY / "SDKs").glob(sources))
+    assert quoted and [text for text in quoted if text not in code] == []

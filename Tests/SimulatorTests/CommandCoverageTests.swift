@@ -90,6 +90,8 @@ final class CommandCoverageTests: XCTestCase {
             nodes 1 shards 1 archive false
             1 0 start a plain refuse outage brittle
             2 1500 answerSteps a retrying
+            3 1500 start b plain refuse fail
+            4 3000 callOff b dismissing
             """)
         _ = run(outage, "outage")
         var removal = SimulationOptions(seed: 1)

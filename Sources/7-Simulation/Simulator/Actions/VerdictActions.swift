@@ -16,6 +16,8 @@ extension Action {
             guard await clients.run(.init(workflowID: id), step)?.isOfSwift == false else { return }
             let call = clients.call(.reset, step)
             call.keepsSignals = true
+            // The job skips a run that needs consent, or has no task to reset to.
+            call.mustAct = false
             let request = StartBatchResetRequest(
                 workflowIDs: [id], resetTo: "last-task", jobID: step.tag, reason: step.tag)
             await clients.write(request, step, noting: [call])

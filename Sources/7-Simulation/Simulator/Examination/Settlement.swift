@@ -131,7 +131,7 @@ final class Settlement {
     }
 
     private func haveJobsEnded() async -> Bool {
-        guard has("batch", "answerAll") else { return true }
+        guard has("batch", "answerAll", "dismissAll", "judgedJob") else { return true }
         let jobs = try? await caller.send(
             Temporal.ListBatchOperationsRequest(namespace: defaultNamespace, pageSize: 1_000)
         ).get()

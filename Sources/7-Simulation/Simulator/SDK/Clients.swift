@@ -98,9 +98,11 @@ final class Clients {
             for call in calls { call.isRepeated = true }
             _ = await send()
         }
+        let era = outside.era
         guard let answer = try? await send().get() else { return nil }
         didSucceed(step)
-        return answer
+        // The network may deliver the answer of a lost cluster after its restore.
+        return era == outside.era ? answer : nil
     }
 
     func read<Request: MethodRequest>(_ request: Request, _ step: Plan.Step) async -> Request.Answer? {

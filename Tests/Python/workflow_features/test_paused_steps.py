@@ -149,3 +149,10 @@ def test_the_same_commands_answer_swift_steps(shop):
     assert "by hand" in table(shop, "workflow", "result", "done")
     shop.run("step", "fail", "given-up", "--step", "charge_payment")
     wait_for("the compensation", lambda: "its items are released" in table(shop, "workflow", "describe", "given-up"))
+
+
+def test_a_long_stack_trace_does_not_hide_the_cause_of_a_pause(shop):
+    player = shop["long"]
+    player.run(player.schedule(retry_policy={"maximum_attempts": 1, "non_retryable_error_types": PAUSE}))
+    player.call("RespondActivityTaskFailed", task_token=player.activity_task().task_token, failure=DOWN | {"stack_trace": "frame\n" * 2000})
+    assert 'BankDown "the bank answers 503"' in table(shop, "status")

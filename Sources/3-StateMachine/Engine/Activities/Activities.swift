@@ -279,7 +279,8 @@ package struct ActivityPart: RunPart {
         activity.isQueued = false
         activity.attemptMilliseconds = change.now + delay
         activity.endedMilliseconds = change.now
-        activity.lastFailure = change.rules.boundsState ? Temporal.Failure.kept(failure) : failure
+        activity.lastFailure =
+            change.rules.boundsState ? Temporal.Failure.kept(failure, isLast: activity.isExhausted) : failure
         modify(index) { $0 = activity }
         return .inProgress
     }

@@ -149,7 +149,7 @@ extension NexusAttempts {
         let kept = failure.map { $0.isEmpty ? Temporal.Failure.ofServer("unknown failure").encoded() : $0 }
         self = NexusAttempts(
             endedCount: min(endedCount, .max - 2) + 1, endedMilliseconds: now,
-            lastFailure: kept.map(Temporal.Failure.kept) ?? [])
+            lastFailure: kept.map { Temporal.Failure.kept($0) } ?? [])
     }
 }
 

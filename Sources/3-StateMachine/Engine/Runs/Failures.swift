@@ -52,8 +52,13 @@ extension Temporal.Failure {
     }
 
     /// The failure itself if it is small, and else one that says so and has its beginning as the cause.
-    static func kept(_ bytes: [UInt8]) -> [UInt8] {
-        bytes.count <= keptByteCountMax ? bytes : tooLarge(bytes, isRetryable: true).encoded()
+    /// - Parameter isLast: operators and the code will decide by its type, so its beginning stands for it.
+    static func kept(_ bytes: [UInt8], isLast: Bool = false) -> [UInt8] {
+        guard bytes.count > keptByteCountMax else { return bytes }
+        if isLast, case .applicationFailureInfo? = Self(reading: bytes)?.failureInfo {
+            return cut(bytes, to: keptByteCountMax, depth: keptDepthMax)
+        }
+        return tooLarge(bytes, isRetryable: true).encoded()
     }
 
     public static func tooLarge(_ bytes: [UInt8], isRetryable: Bool) -> Self {

@@ -115,7 +115,7 @@ final class SwiftRepairTests: SwiftRepairCluster {
     }
 
     func test_aRefundedOrderIsNotResumed_andIsCopiedOnlyIfAllIsUndone() throws {
-        for (type, action) in [("saga", "copy"), ("sagaAfterFee", "dismiss")] {
+        for (type, action) in [("saga", "copy"), ("sagaAfterFee", "settle")] {
             try fail(type)
             XCTAssertThrowsError(try call(RepairRunRequest(workflowID: "w", allowsRepeats: true)))
             let plan = try call(PlanRepairRequest(workflowID: "w"))

@@ -153,7 +153,7 @@ extension FailureGroup {
     fileprivate var messageLines: [String] {
         guard messages.count > 1 else { return [] }
         var lines = [
-            "Their messages differ. To retry only one kind, add AND RaftoralFailureMessage = '…' to the filter:"
+            "Their messages differ. To select one kind, add AND RaftoralFailureMessage = '…' to the filter:"
         ]
         func add(_ number: UInt64, _ text: String) {
             let width = max(0, "\(count)".count - "\(number)".count)
@@ -179,8 +179,12 @@ extension FailureGroup {
             "workflow describe" + typedConnectionFlags(), in: namespace, about: newest.workflowID)
         guard let advice else { return [describe] }
         switch advice.action {
-        case "repair": return ["→ \(advice.text). This command shows the plan, and --yes runs it:", retryCommand]
-        case "dismiss": return ["→ \(advice.text):", job("dismiss", reason: "expected")]
+        case "repair":
+            return [
+                "→ \(advice.text). This command shows the plan, and --yes runs it:",
+                job("repair --if-advised", reason: "retry"),
+            ]
+        case "dismiss": return ["→ \(advice.text):", job("dismiss --if-advised", reason: "expected")]
         default: return ["→ \(advice.text). Do that for each run, as its description says:", describe]
         }
     }
@@ -192,7 +196,7 @@ extension RunFailure {
         guard hasUsedUpAttempts else { return [] }
         return [
             "The step has used up its attempts. To let such steps wait instead, choose on_max_attempts=\"pause\" in the app "
-                + "(onMaxAttempts in TypeScript and Swift), or run: "
+                + "(onMaxAttempts in TypeScript and Swift). If the code makes no choice, you can also run: "
                 + "raftoral namespace update \(namespace.shellQuoted) --on-max-attempts pause\(typedConnectionFlags())"
         ]
     }
@@ -216,7 +220,7 @@ extension WorkflowProblem {
         let noun = isOfActivities ? "activity" : isOfOperations ? "operation" : "workflow"
         guard count > 1 else { return workflowID.isEmpty ? [] : [command("\(noun) describe", about: workflowID)] }
         var commands = ["\(noun) list"]
-        if advice?.action == "repair" { commands.append("batch start repair --reason retry") }
+        if advice?.action == "repair" { commands.append("batch start repair --if-advised --reason retry") }
         return commands.map { "\(command($0)) --query \(query.shellQuoted)" }
     }
 }

@@ -9961,7 +9961,7 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_progress__descriptor =
   (ProtobufCMessageInit) raftoral__engine__batch_progress__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__batch_variant__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__engine__batch_variant__field_descriptors[11] =
 {
   {
     "repairs",
@@ -10083,6 +10083,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__batch_variant__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "if_advised",
+    522,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchVariant, if_advised),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__batch_variant__field_indices_by_name[] = {
   1,   /* field[1] = allows_repeats */
@@ -10090,6 +10102,7 @@ static const unsigned raftoral__engine__batch_variant__field_indices_by_name[] =
   3,   /* field[3] = decides_again */
   9,   /* field[9] = dismisses */
   7,   /* field[7] = even_if_acted */
+  10,   /* field[10] = if_advised */
   8,   /* field[8] = judges_resets */
   2,   /* field[2] = pauses */
   0,   /* field[0] = repairs */
@@ -10101,7 +10114,7 @@ static const ProtobufCIntRange raftoral__engine__batch_variant__number_ranges[3 
   { 1, 0 },
   { 500, 5 },
   { 520, 8 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__batch_variant__descriptor =
 {
@@ -10111,7 +10124,7 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_variant__descriptor =
   "Raftoral__Engine__BatchVariant",
   "raftoral.engine",
   sizeof(Raftoral__Engine__BatchVariant),
-  10,
+  11,
   raftoral__engine__batch_variant__field_descriptors,
   raftoral__engine__batch_variant__field_indices_by_name,
   3,  raftoral__engine__batch_variant__number_ranges,

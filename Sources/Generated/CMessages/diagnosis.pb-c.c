@@ -4560,7 +4560,7 @@ const ProtobufCMessageDescriptor raftoral__plan_repair_request__descriptor =
   (ProtobufCMessageInit) raftoral__plan_repair_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[15] =
+static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[16] =
 {
   {
     "workflow_id",
@@ -4742,10 +4742,23 @@ static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[1
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "cautions",
+    16,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__RepairPlan, n_cautions),
+    offsetof(Raftoral__RepairPlan, cautions),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__repair_plan__field_indices_by_name[] = {
   14,   /* field[14] = advice */
   12,   /* field[12] = broken_conditions */
+  15,   /* field[15] = cautions */
   10,   /* field[10] = changes */
   4,   /* field[4] = event_id */
   5,   /* field[5] = fault_event_id */
@@ -4763,7 +4776,7 @@ static const unsigned raftoral__repair_plan__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__repair_plan__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 15 }
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor raftoral__repair_plan__descriptor =
 {
@@ -4773,7 +4786,7 @@ const ProtobufCMessageDescriptor raftoral__repair_plan__descriptor =
   "Raftoral__RepairPlan",
   "raftoral",
   sizeof(Raftoral__RepairPlan),
-  15,
+  16,
   raftoral__repair_plan__field_descriptors,
   raftoral__repair_plan__field_indices_by_name,
   1,  raftoral__repair_plan__number_ranges,
@@ -5067,7 +5080,7 @@ const ProtobufCMessageDescriptor raftoral__dismiss_failure_response__descriptor 
   (ProtobufCMessageInit) raftoral__dismiss_failure_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__start_batch_dismissal_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__start_batch_dismissal_request__field_descriptors[7] =
 {
   {
     "namespace",
@@ -5141,9 +5154,22 @@ static const ProtobufCFieldDescriptor raftoral__start_batch_dismissal_request__f
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "if_advised",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchDismissalRequest, if_advised),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__start_batch_dismissal_request__field_indices_by_name[] = {
   4,   /* field[4] = identity */
+  6,   /* field[6] = if_advised */
   2,   /* field[2] = job_id */
   0,   /* field[0] = namespace */
   1,   /* field[1] = query */
@@ -5153,7 +5179,7 @@ static const unsigned raftoral__start_batch_dismissal_request__field_indices_by_
 static const ProtobufCIntRange raftoral__start_batch_dismissal_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__start_batch_dismissal_request__descriptor =
 {
@@ -5163,7 +5189,7 @@ const ProtobufCMessageDescriptor raftoral__start_batch_dismissal_request__descri
   "Raftoral__StartBatchDismissalRequest",
   "raftoral",
   sizeof(Raftoral__StartBatchDismissalRequest),
-  6,
+  7,
   raftoral__start_batch_dismissal_request__field_descriptors,
   raftoral__start_batch_dismissal_request__field_indices_by_name,
   1,  raftoral__start_batch_dismissal_request__number_ranges,
@@ -5695,7 +5721,7 @@ const ProtobufCMessageDescriptor raftoral__repair_run_response__descriptor =
   (ProtobufCMessageInit) raftoral__repair_run_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_request__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_request__field_descriptors[8] =
 {
   {
     "namespace",
@@ -5781,10 +5807,23 @@ static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_request__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "if_advised",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanBatchRepairRequest, if_advised),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__plan_batch_repair_request__field_indices_by_name[] = {
   2,   /* field[2] = allows_repeats */
   3,   /* field[3] = decides_again */
+  7,   /* field[7] = if_advised */
   0,   /* field[0] = namespace */
   6,   /* field[6] = plan_count_max */
   1,   /* field[1] = query */
@@ -5794,7 +5833,7 @@ static const unsigned raftoral__plan_batch_repair_request__field_indices_by_name
 static const ProtobufCIntRange raftoral__plan_batch_repair_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__plan_batch_repair_request__descriptor =
 {
@@ -5804,7 +5843,7 @@ const ProtobufCMessageDescriptor raftoral__plan_batch_repair_request__descriptor
   "Raftoral__PlanBatchRepairRequest",
   "raftoral",
   sizeof(Raftoral__PlanBatchRepairRequest),
-  7,
+  8,
   raftoral__plan_batch_repair_request__field_descriptors,
   raftoral__plan_batch_repair_request__field_indices_by_name,
   1,  raftoral__plan_batch_repair_request__number_ranges,
@@ -5940,7 +5979,7 @@ const ProtobufCMessageDescriptor raftoral__plan_batch_repair_response__descripto
   (ProtobufCMessageInit) raftoral__plan_batch_repair_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__start_batch_repair_request__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__start_batch_repair_request__field_descriptors[10] =
 {
   {
     "namespace",
@@ -6050,11 +6089,24 @@ static const ProtobufCFieldDescriptor raftoral__start_batch_repair_request__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "if_advised",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchRepairRequest, if_advised),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__start_batch_repair_request__field_indices_by_name[] = {
   2,   /* field[2] = allows_repeats */
   7,   /* field[7] = decides_again */
   5,   /* field[5] = identity */
+  9,   /* field[9] = if_advised */
   3,   /* field[3] = job_id */
   0,   /* field[0] = namespace */
   1,   /* field[1] = query */
@@ -6065,7 +6117,7 @@ static const unsigned raftoral__start_batch_repair_request__field_indices_by_nam
 static const ProtobufCIntRange raftoral__start_batch_repair_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__start_batch_repair_request__descriptor =
 {
@@ -6075,7 +6127,7 @@ const ProtobufCMessageDescriptor raftoral__start_batch_repair_request__descripto
   "Raftoral__StartBatchRepairRequest",
   "raftoral",
   sizeof(Raftoral__StartBatchRepairRequest),
-  9,
+  10,
   raftoral__start_batch_repair_request__field_descriptors,
   raftoral__start_batch_repair_request__field_indices_by_name,
   1,  raftoral__start_batch_repair_request__number_ranges,

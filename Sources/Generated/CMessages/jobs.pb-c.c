@@ -431,7 +431,7 @@ const ProtobufCMessageDescriptor raftoral__sync_batch_part_response__descriptor 
   (ProtobufCMessageInit) raftoral__sync_batch_part_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_descriptors[12] =
+static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_descriptors[13] =
 {
   {
     "namespace",
@@ -577,6 +577,18 @@ static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "only_compensates",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExamineRelativeRequest, only_compensates),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__examine_relative_request__field_indices_by_name[] = {
   5,   /* field[5] = allows_repeats */
@@ -586,6 +598,7 @@ static const unsigned raftoral__examine_relative_request__field_indices_by_name[
   9,   /* field[9] = is_for_copy */
   4,   /* field[4] = level */
   0,   /* field[0] = namespace */
+  12,   /* field[12] = only_compensates */
   6,   /* field[6] = reset_request */
   2,   /* field[2] = run */
   8,   /* field[8] = steps */
@@ -595,7 +608,7 @@ static const unsigned raftoral__examine_relative_request__field_indices_by_name[
 static const ProtobufCIntRange raftoral__examine_relative_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 12 }
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raftoral__examine_relative_request__descriptor =
 {
@@ -605,7 +618,7 @@ const ProtobufCMessageDescriptor raftoral__examine_relative_request__descriptor 
   "Raftoral__ExamineRelativeRequest",
   "raftoral",
   sizeof(Raftoral__ExamineRelativeRequest),
-  12,
+  13,
   raftoral__examine_relative_request__field_descriptors,
   raftoral__examine_relative_request__field_indices_by_name,
   1,  raftoral__examine_relative_request__number_ranges,

@@ -2428,8 +2428,10 @@ public struct BatchVariant: ComparedByEncoding {
     public var judgesResets: Bool
     /// The job dismisses the ended runs that its request names for a cancellation.
     public var dismisses: Bool
+    /// It repairs or dismisses only the runs for which the node advises that.
+    public var ifAdvised: Bool
 
-    public init(repairs: Bool = false, allowsRepeats: Bool = false, pauses: Bool = false, decidesAgain: Bool = false, steps: [String] = [], answer: StepAnswer = .unspecified, result: [UInt8] = [], evenIfActed: Bool = false, judgesResets: Bool = false, dismisses: Bool = false) {
+    public init(repairs: Bool = false, allowsRepeats: Bool = false, pauses: Bool = false, decidesAgain: Bool = false, steps: [String] = [], answer: StepAnswer = .unspecified, result: [UInt8] = [], evenIfActed: Bool = false, judgesResets: Bool = false, dismisses: Bool = false, ifAdvised: Bool = false) {
         self.repairs = repairs
         self.allowsRepeats = allowsRepeats
         self.pauses = pauses
@@ -2440,6 +2442,7 @@ public struct BatchVariant: ComparedByEncoding {
         self.evenIfActed = evenIfActed
         self.judgesResets = judgesResets
         self.dismisses = dismisses
+        self.ifAdvised = ifAdvised
     }
 }
 
@@ -2467,11 +2470,13 @@ extension BatchVariant: ProtobufMessage {
             result: FieldReader.bytes(raw.pointee.result),
             evenIfActed: raw.pointee.even_if_acted != 0,
             judgesResets: raw.pointee.judges_resets != 0,
-            dismisses: raw.pointee.dismisses != 0)
+            dismisses: raw.pointee.dismisses != 0,
+            ifAdvised: raw.pointee.if_advised != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.ifAdvised { writer.varint(522, self.ifAdvised ? 1 : 0) }
         if self.dismisses { writer.varint(521, self.dismisses ? 1 : 0) }
         if self.judgesResets { writer.varint(520, self.judgesResets ? 1 : 0) }
         if self.evenIfActed { writer.varint(502, self.evenIfActed ? 1 : 0) }

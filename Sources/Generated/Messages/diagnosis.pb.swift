@@ -1112,8 +1112,10 @@ public struct RepairPlan: WireMessage {
     public var isAccidental: Bool
     /// Of a repair.
     public var advice: Optional<Advice>
+    /// Why the node does not advise a repair that needs no consent. They are among the warnings, too.
+    public var cautions: [String]
 
-    public init(workflowID: String = "", runID: String = "", obstacle: String = "", summary: String = "", eventID: Int64 = 0, faultEventID: Int64 = 0, repeatedSteps: [RepeatedStep] = [], keptStepCount: UInt64 = 0, warnings: [String] = [], needsRepeats: Bool = false, changes: [RepairChange] = [], risks: [String] = [], brokenConditions: [String] = [], isAccidental: Bool = false, advice: Advice? = nil) {
+    public init(workflowID: String = "", runID: String = "", obstacle: String = "", summary: String = "", eventID: Int64 = 0, faultEventID: Int64 = 0, repeatedSteps: [RepeatedStep] = [], keptStepCount: UInt64 = 0, warnings: [String] = [], needsRepeats: Bool = false, changes: [RepairChange] = [], risks: [String] = [], brokenConditions: [String] = [], isAccidental: Bool = false, advice: Advice? = nil, cautions: [String] = []) {
         self.workflowID = workflowID
         self.runID = runID
         self.obstacle = obstacle
@@ -1129,6 +1131,7 @@ public struct RepairPlan: WireMessage {
         self.brokenConditions = brokenConditions
         self.isAccidental = isAccidental
         self.advice = advice
+        self.cautions = cautions
     }
 }
 
@@ -1161,11 +1164,13 @@ extension RepairPlan: ProtobufMessage {
             risks: try FieldReader.list(raw.pointee.n_risks, raw.pointee.risks) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.risks") },
             brokenConditions: try FieldReader.list(raw.pointee.n_broken_conditions, raw.pointee.broken_conditions) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.broken_conditions") },
             isAccidental: raw.pointee.is_accidental != 0,
-            advice: try FieldReader.message(raw.pointee.advice))
+            advice: try FieldReader.message(raw.pointee.advice),
+            cautions: try FieldReader.list(raw.pointee.n_cautions, raw.pointee.cautions) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.cautions") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.cautions.reversed() { writer.text(16, element) }
         if let value = self.advice { do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) } }
         if self.isAccidental { writer.varint(14, self.isAccidental ? 1 : 0) }
         for element in self.brokenConditions.reversed() { writer.text(13, element) }
@@ -1186,7 +1191,7 @@ extension RepairPlan: ProtobufMessage {
 
 /// What to do about a run that has failed or no longer replays.
 public struct Advice: WireMessage {
-    /// Repair, copy or dismiss. The node would accept it now, without consent. Empty: none.
+    /// Repair, copy, dismiss, or settle: by hand, and then dismiss. None needs consent now. Empty: none.
     public var action: String
     /// Why; it leads up to the command of the action.
     public var text: String
@@ -1391,14 +1396,17 @@ public struct StartBatchDismissalRequest: WireMessage {
     public var identity: String
     /// 0: the default of batch jobs.
     public var runsPerSecond: Double
+    /// As in StartBatchRepairRequest.
+    public var ifAdvised: Bool
 
-    public init(namespace: String = "", query: String = "", jobID: String = "", reason: String = "", identity: String = "", runsPerSecond: Double = 0) {
+    public init(namespace: String = "", query: String = "", jobID: String = "", reason: String = "", identity: String = "", runsPerSecond: Double = 0, ifAdvised: Bool = false) {
         self.namespace = namespace
         self.query = query
         self.jobID = jobID
         self.reason = reason
         self.identity = identity
         self.runsPerSecond = runsPerSecond
+        self.ifAdvised = ifAdvised
     }
 }
 
@@ -1422,11 +1430,13 @@ extension StartBatchDismissalRequest: ProtobufMessage {
             jobID: try FieldReader.text(raw.pointee.job_id, "raftoral.StartBatchDismissalRequest.job_id"),
             reason: try FieldReader.text(raw.pointee.reason, "raftoral.StartBatchDismissalRequest.reason"),
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.StartBatchDismissalRequest.identity"),
-            runsPerSecond: raw.pointee.runs_per_second)
+            runsPerSecond: raw.pointee.runs_per_second,
+            ifAdvised: raw.pointee.if_advised != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.ifAdvised { writer.varint(7, self.ifAdvised ? 1 : 0) }
         if self.runsPerSecond != 0 { writer.fixed64(6, self.runsPerSecond.bitPattern) }
         if !self.identity.isEmpty { writer.text(5, self.identity) }
         if !self.reason.isEmpty { writer.text(4, self.reason) }
@@ -1769,8 +1779,10 @@ public struct PlanBatchRepairRequest: WireMessage {
     public var resetTo: String
     /// 0: 200.
     public var planCountMax: UInt32
+    /// As in StartBatchRepairRequest.
+    public var ifAdvised: Bool
 
-    public init(namespace: String = "", query: String = "", allowsRepeats: Bool = false, decidesAgain: Bool = false, steps: [String] = [], resetTo: String = "", planCountMax: UInt32 = 0) {
+    public init(namespace: String = "", query: String = "", allowsRepeats: Bool = false, decidesAgain: Bool = false, steps: [String] = [], resetTo: String = "", planCountMax: UInt32 = 0, ifAdvised: Bool = false) {
         self.namespace = namespace
         self.query = query
         self.allowsRepeats = allowsRepeats
@@ -1778,6 +1790,7 @@ public struct PlanBatchRepairRequest: WireMessage {
         self.steps = steps
         self.resetTo = resetTo
         self.planCountMax = planCountMax
+        self.ifAdvised = ifAdvised
     }
 }
 
@@ -1802,11 +1815,13 @@ extension PlanBatchRepairRequest: ProtobufMessage {
             decidesAgain: raw.pointee.decides_again != 0,
             steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.PlanBatchRepairRequest.steps") },
             resetTo: try FieldReader.text(raw.pointee.reset_to, "raftoral.PlanBatchRepairRequest.reset_to"),
-            planCountMax: raw.pointee.plan_count_max)
+            planCountMax: raw.pointee.plan_count_max,
+            ifAdvised: raw.pointee.if_advised != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.ifAdvised { writer.varint(8, self.ifAdvised ? 1 : 0) }
         if self.planCountMax != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.planCountMax)) }
         if !self.resetTo.isEmpty { writer.text(6, self.resetTo) }
         for element in self.steps.reversed() { writer.text(5, element) }
@@ -1893,8 +1908,10 @@ public struct StartBatchRepairRequest: WireMessage {
     /// As in PlanRepairRequest, as is the next field.
     public var decidesAgain: Bool
     public var steps: [String]
+    /// Skips the runs whose advice is another one. From protocol level 10 on.
+    public var ifAdvised: Bool
 
-    public init(namespace: String = "", query: String = "", allowsRepeats: Bool = false, jobID: String = "", reason: String = "", identity: String = "", runsPerSecond: Double = 0, decidesAgain: Bool = false, steps: [String] = []) {
+    public init(namespace: String = "", query: String = "", allowsRepeats: Bool = false, jobID: String = "", reason: String = "", identity: String = "", runsPerSecond: Double = 0, decidesAgain: Bool = false, steps: [String] = [], ifAdvised: Bool = false) {
         self.namespace = namespace
         self.query = query
         self.allowsRepeats = allowsRepeats
@@ -1904,6 +1921,7 @@ public struct StartBatchRepairRequest: WireMessage {
         self.runsPerSecond = runsPerSecond
         self.decidesAgain = decidesAgain
         self.steps = steps
+        self.ifAdvised = ifAdvised
     }
 }
 
@@ -1930,11 +1948,13 @@ extension StartBatchRepairRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.StartBatchRepairRequest.identity"),
             runsPerSecond: raw.pointee.runs_per_second,
             decidesAgain: raw.pointee.decides_again != 0,
-            steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.StartBatchRepairRequest.steps") })
+            steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.StartBatchRepairRequest.steps") },
+            ifAdvised: raw.pointee.if_advised != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.ifAdvised { writer.varint(10, self.ifAdvised ? 1 : 0) }
         for element in self.steps.reversed() { writer.text(9, element) }
         if self.decidesAgain { writer.varint(8, self.decidesAgain ? 1 : 0) }
         if self.runsPerSecond != 0 { writer.fixed64(7, self.runsPerSecond.bitPattern) }

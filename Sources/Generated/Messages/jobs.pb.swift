@@ -120,8 +120,10 @@ public struct ExamineRelativeRequest: WireMessage {
     public var title: String
     /// Not empty: the relatives are the runs of all shards that match, and each shard is asked.
     public var filter: String
+    /// The repair of the child retries nothing but compensations.
+    public var onlyCompensates: Bool
 
-    public init(namespace: String = "", workflowID: String = "", run: String = "", initiatedEventID: Int64 = 0, level: UInt32 = 0, allowsRepeats: Bool = false, resetRequest: [UInt8] = [], decidesAgain: Bool = false, steps: [String] = [], isForCopy: Bool = false, title: String = "", filter: String = "") {
+    public init(namespace: String = "", workflowID: String = "", run: String = "", initiatedEventID: Int64 = 0, level: UInt32 = 0, allowsRepeats: Bool = false, resetRequest: [UInt8] = [], decidesAgain: Bool = false, steps: [String] = [], isForCopy: Bool = false, title: String = "", filter: String = "", onlyCompensates: Bool = false) {
         self.namespace = namespace
         self.workflowID = workflowID
         self.run = run
@@ -134,6 +136,7 @@ public struct ExamineRelativeRequest: WireMessage {
         self.isForCopy = isForCopy
         self.title = title
         self.filter = filter
+        self.onlyCompensates = onlyCompensates
     }
 }
 
@@ -163,11 +166,13 @@ extension ExamineRelativeRequest: ProtobufMessage {
             steps: try FieldReader.list(raw.pointee.n_steps, raw.pointee.steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.ExamineRelativeRequest.steps") },
             isForCopy: raw.pointee.is_for_copy != 0,
             title: try FieldReader.text(raw.pointee.title, "raftoral.ExamineRelativeRequest.title"),
-            filter: try FieldReader.text(raw.pointee.filter, "raftoral.ExamineRelativeRequest.filter"))
+            filter: try FieldReader.text(raw.pointee.filter, "raftoral.ExamineRelativeRequest.filter"),
+            onlyCompensates: raw.pointee.only_compensates != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.onlyCompensates { writer.varint(13, self.onlyCompensates ? 1 : 0) }
         if !self.filter.isEmpty { writer.text(12, self.filter) }
         if !self.title.isEmpty { writer.text(11, self.title) }
         if self.isForCopy { writer.varint(10, self.isForCopy ? 1 : 0) }

@@ -16,6 +16,8 @@ from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
 from web_ui.page_workload import STEP, Approval, Order, Shipment, reserve
 
+TWICE = RetryPolicy(maximum_attempts=2, initial_interval=STEP / 1000)
+
 
 @activity.defn
 async def charge(cents: int) -> str:
@@ -37,7 +39,7 @@ class Checkout:
     @workflow.run
     async def run(self) -> str:
         for step in ("pack", "pay"):
-            await workflow.execute_activity(record, step, start_to_close_timeout=STEP, retry_policy=RetryPolicy(maximum_attempts=1))
+            await workflow.execute_activity(record, step, start_to_close_timeout=STEP, retry_policy=TWICE)
         return "paid"
 
 

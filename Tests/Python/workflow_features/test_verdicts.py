@@ -12,6 +12,8 @@ from workflow_features.test_repair_consent import DOWN, Order, accept_update, cl
 FUNCTION = {"sdk_metadata": {"sdk_name": "raftoral-python"}}
 OUTAGE = {"message": "the bank answers 503", "application_failure_info": {"type": "OSError"}}
 ONCE = {"retry_policy": {"maximum_attempts": 1}}
+TWICE = {"retry_policy": {"maximum_attempts": 2, "initial_interval": SHORT}}
+PAUSING = {"retry_policy": {"maximum_attempts": 1, "non_retryable_error_types": ["RaftoralOnMaxAttempts:pause"]}}
 
 
 @pytest.fixture
@@ -41,8 +43,9 @@ def exhaust(order):
 
 
 def fail_in_an_outage(order, **fields):
-    begin(order, step(order, "charge", **ONCE), **fields)
-    exhaust(order)
+    begin(order, step(order, "charge", **TWICE), **fields)
+    for _ in range(2):
+        exhaust(order)
     order.give_up(OUTAGE["message"])
 
 
@@ -119,7 +122,7 @@ def test_only_a_safe_copy_is_advised_after_a_compensation(order):
         run.finish(run.activity_task())
         run.give_up(OUTAGE["message"])
     assert order.plan().advice.action == "copy" and "--like" in order.command(f"workflow describe {order.name}")[1]
-    assert run.plan().advice.action == "dismiss" and "--like" not in run.plan().obstacle
+    assert run.plan().advice.action == "settle" and "--like" not in run.plan().obstacle
     code, text = order.command(f"workflow start --like {run.name}")
     assert code == 1 and "without these messages: signal move" in text
     assert order.command(f"workflow start --like {order.name}")[0] == 0
@@ -210,10 +213,64 @@ def test_unknown_progress_needs_consent_except_in_a_function(order, step_id, nee
 
 
 def test_a_single_attempt_in_doubt_stays_so_after_the_answer_fail(order):
-    pausing = {"maximum_attempts": 1, "non_retryable_error_types": ["RaftoralOnMaxAttempts:pause"]}
-    order.run(order.step("charge", start_to_close_timeout=SHORT, retry_policy=pausing))
+    order.run(order.step("charge", start_to_close_timeout=SHORT, **PAUSING))
     order.activity_task()
     pause = wait_for("the pause", lambda: re.search(r'"pauseID" *: *"?(\d+)', order.command(f"step list --workflow {order.name} -o json")[1]))
     assert order.command(f"step fail {order.name} --pause {pause[1]}")[0] == 0
     order.give_up()
     assert "allows a single attempt" in order.plan().obstacle
+
+
+def test_the_jobs_of_the_hints_act_only_on_the_runs_that_have_their_advice(order):
+    declined, single, both = (other(order, name) for name in ("declined", "single", "both"))
+    begin(declined, step(declined, "charge"))
+    declined.fail(declined.activity_task())
+    begin(single, step(single, "charge", **ONCE))
+    exhaust(single)
+    begin(both, step(both, "charge"), step(both, "reserve", **TWICE))
+    tasks = both.take(2)
+    both.fail(tasks["charge#1"])
+    both.call("RespondActivityTaskFailed", task_token=tasks["reserve#1"].task_token, failure=OUTAGE)
+    exhaust(both)
+    for run in declined, single, both:
+        run.give_up(OUTAGE["message"])
+    fail_in_an_outage(order)
+    runs = order, declined, single, both
+    assert [run.plan().advice.action for run in runs] == ["repair", "dismiss", "settle", "settle"]
+    assert "batch start repair --if-advised" in group_of(order)
+    job(order, "dismiss", "--if-advised")
+    assert ["dismissed" in run.plan().obstacle for run in runs] == [False, True, False, False]
+    job(order, "repair", "--if-advised")
+    assert [run_count(run) for run in runs] == [2, 1, 1, 1]
+    assert "batch start" not in group_of(order)
+    assert "may have acted before it failed" in single.repair().plan.warnings[0]
+
+
+def test_a_second_repair_knows_that_the_first_run_may_have_acted(order):
+    fail_in_an_outage(order)
+    order.repair()
+    order.signal()
+    failure = {"message": "[TMPRL1100] Nondeterminism error: No command scheduled for event HistoryEvent(id: 5, ActivityTaskScheduled)"}
+    order.call("RespondWorkflowTaskFailed", task_token=order.task().task_token, cause="WORKFLOW_TASK_FAILED_CAUSE_NON_DETERMINISTIC_ERROR", failure=failure)
+    assert "acts a second time" in order.plan().obstacle
+
+
+def test_no_reset_repeats_a_paused_single_attempt_without_consent(order):
+    begin(order, step(order, "wire", **PAUSING))
+    exhaust(order)
+    assert job(order, "reset-to-first-task")[0] == 1 and run_count(order) == 1
+    order.terminate()
+    assert "actsOnce" in order.plan().broken_conditions
+
+
+@pytest.mark.parametrize("has_refunded", [False, True])
+def test_the_failed_refund_of_a_child_is_retried_unless_its_cancelled_parent_has_acted(order, has_refunded):
+    pay = other(order, "pay")
+    begin(order, command("start_child_workflow_execution", **pay.start_request()))
+    pay.complete(pay.task(), refund(pay), **FUNCTION)
+    order.call("RequestCancelWorkflowExecution", workflow_execution=order.execution)
+    pay.fail(pay.activity_task())
+    pay.give_up()
+    order.history(having="child_workflow_execution_failed")
+    order.decide(*[step(order, "refund")] * has_refunded, command("cancel_workflow_execution"))
+    assert pay.plan().advice.action == ("settle" if has_refunded else "repair")

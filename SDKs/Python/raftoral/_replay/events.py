@@ -84,7 +84,7 @@ def mismatch(run: Run, event_id: int, recorded: str) -> Mismatch:
     doing = f"waits for {', '.join(list(run.unsent or run.open)[:5]) or 'a message'}{_position(run)}"
     return Mismatch(
         f"[TMPRL1100] Event {event_id} records {recorded}, but the function {'has ended' if run.main.done() else doing}. "
-        "If its steps have changed, restore the former code, guard the change with ctx.patched, or repair the run"
+        "If its steps have changed, restore the former code, or guard the change with ctx.patched"
     )
 
 

@@ -22,7 +22,7 @@ export function mismatch(run: Run, eventId: number, recorded: string): Mismatch 
   const ids = [...(run.unsent.size ? run.unsent : run.open).values()].slice(0, 5).map((operation) => operation.id);
   return new Mismatch(
     `[TMPRL1100] Event ${eventId} records ${recorded}, but the function ${run.outcome ? "has ended" : `waits for ${ids.join(", ")}`}. ` +
-      "If its steps have changed, restore the former code, guard the change with ctx.patched, or repair the run",
+      "If its steps have changed, restore the former code, or guard the change with ctx.patched",
   );
 }
 

@@ -48,7 +48,7 @@ export const failureRemedy = ({ query, namespace = route().namespace }) => !isDo
  */
 export const adviceToPause = (failure, namespace = route().namespace) => failure?.hasUsedUpAttempts &&
   h("p.advice", "The step has used up its attempts. To let such steps wait instead, choose ", h("code", 'on_max_attempts="pause"'),
-    " in the app (", h("code", "onMaxAttempts"), " in TypeScript and Swift), or run ",
+    " in the app (", h("code", "onMaxAttempts"), " in TypeScript and Swift). If the code makes no choice, you can also run ",
     // The namespace is this command's argument, and `command` adds no flag for the default one.
     h("code", command("raftoral namespace update", { "on-max-attempts": "pause", namespace: "default" }, namespace)));
 

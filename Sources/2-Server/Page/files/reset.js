@@ -44,11 +44,12 @@ const effects = (changes = [], keptCount) => facts({
  * The warning for a repair that the node allows, but does not advise.
  * @param {Raftoral.Advice | undefined} advice
  */
-const failedOnPurpose = (advice) => advice?.action === "dismiss" && warnings([`${advice.text}, close this dialog and dismiss it.`]);
+const notAdvised = (advice) => (advice?.action === "dismiss" || advice?.action === "settle")
+  && warnings([`${advice.text}: close this dialog, and choose "Dismiss…".`]);
 
 /** @param {Raftoral.RepairPlan} plan */
 const planPreview = (plan) => [
-  plan.obstacle ? warnings([plan.obstacle]) : failedOnPurpose(plan.advice),
+  plan.obstacle ? warnings([plan.obstacle]) : !plan.needsRepeats && notAdvised(plan.advice),
   (!plan.obstacle || plan.needsRepeats) && h("div.plan", h("p", h("strong", plan.summary)), effects(plan.changes, plan.keptStepCount)),
   warnings(plan.warnings),
 ];
@@ -132,6 +133,7 @@ function openReset(subject, target, proposal, chosen) {
 function batchPreview({ plans = [], ...batch }, namespace) {
   const [blocked, ready] = [plans.filter((plan) => plan.obstacle), plans.filter((plan) => !plan.obstacle)];
   const isSample = plans.length < int(batch.count);
+  const unadvised = ready.filter((plan) => !plan.needsRepeats && notAdvised(plan.advice));
   const summaries = new Set(ready.map((plan) => plan.summary));
   return [
     h("div.plan", scope(plural(isSample ? batch.count : ready.length, "workflow"), namespace),
@@ -139,7 +141,8 @@ function batchPreview({ plans = [], ...batch }, namespace) {
       summaries.size === 1 && h("p", ...summaries),
       ready.length > 0 && effects(batch.changes, ready.reduce((sum, plan) => sum + int(plan.keptStepCount), 0))),
     warnings(batch.warnings),
-    ready.length > 0 && ready.every((plan) => plan.advice?.action === "dismiss") && failedOnPurpose(ready[0].advice),
+    unadvised.length > 0 && [h("p", `A retry is not advised for ${plural(unadvised.length, "workflow")}, such as `,
+      id(unadvised[0].workflowId, runHref({ ...unadvised[0], namespace }))), notAdvised(unadvised[0].advice)],
     blocked.length > 0 && h("div.notice.stuck", h("div", h("strong", `${plural(blocked.length, "workflow")} will be left unchanged.`),
       [...new Map(blocked.map((plan) => [plan.obstacle, plan])).values()].slice(0, OBSTACLE_COUNT_MAX).map((plan) =>
         h("p", id(plan.workflowId, runHref({ ...plan, namespace })), `: ${plan.obstacle}`)))),

@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngineMessages
+import RaftoralMessages
 import RaftoralRouter
 import RaftoralStorage
 import RaftoralTransport
@@ -109,11 +110,12 @@ private final class BatchRunner {
     }
 
     private func proposeSteps(isReset: Bool) {
-        while allowed.count >= 1, proposalCount < Self.proposalCountMax, !isReset || call == nil,
+        let needsCall = isReset || repairOptions != nil
+        while allowed.count >= 1, proposalCount < Self.proposalCountMax, !needsCall || call == nil,
             let step = steps.popFirst()
         {
             if !step.isPart { allowed.count -= 1 }
-            if isReset { prepareReset(step) } else { propose(step) }
+            if needsCall { prepare(step) } else { propose(step) }
         }
     }
 
@@ -155,8 +157,9 @@ private final class BatchRunner {
         waiting.map { $0.doneCount == doneCount ? workflows.group.milliseconds - $0.since : 0 } ?? 0
     }
 
-    private func prepareReset(_ asked: Step) {
-        guard case .reset(let reset)? = try? ExecutionCommand(stored: asked.commands.first ?? []) else {
+    /// Completes a reset, and asks for the verdict on it or on a dismissal.
+    private func prepare(_ asked: Step) {
+        guard let bytes = asked.commands.first, let command = try? ExecutionCommand(stored: bytes) else {
             return propose(asked)
         }
         var step = asked
@@ -170,17 +173,31 @@ private final class BatchRunner {
         self.call = call
         var hasReturned = false
         defer { hasReturned = true }
-        func finish(with reset: ExecutionCommand.Reset?) {
+        func finish(with command: ExecutionCommand?) {
             guard !call.isCancelled else { return }
             self.call = nil
-            step.commands = reset.map { [ExecutionCommand.reset($0).encoded()] } ?? []
+            step.commands = command.map { [$0.encoded()] } ?? []
             propose(step)
             if hasReturned { proposeSteps(isReset: true) }
         }
         func complete(_ reset: ExecutionCommand.Reset, for call: any ServiceCall) {
-            ResetProposal(reset.request, repair: reset.repair, in: namespace, for: call, workflows, completion: finish)
-                .begin()
+            ResetProposal(reset.request, repair: reset.repair, in: namespace, for: call, workflows) {
+                finish(with: .reset($0))
+            }
+            .begin()
         }
+        if case .dismissFailure(let dismissal) = command, let run = dismissal.execution {
+            let session = RepairSession(workflows: workflows, namespace: namespace, call: call)
+            return session.plan(run.workflowID, run: run.runID) { outcome in
+                guard case .planned(let repair)? = outcome, repair.plan.advice?.action == Advice.Action.dismiss.rawValue
+                else {
+                    return call.fail(
+                        .failedPrecondition, "workflow '\(run.workflowID)' was not dismissed. \(Advice.otherwise)")
+                }
+                finish(with: command)
+            }
+        }
+        guard case .reset(let reset) = command else { return finish(with: command) }
         guard let repairOptions, reset.repair == nil, let run = reset.request.workflowExecution else {
             return complete(reset, for: call)
         }

@@ -237,7 +237,7 @@ struct Explanation {
         case Wait.nonDeterminism:
             isSwift
                 ? "Deploy the previous code, and guard the change with a patch or a new version."
-                : "Deploy the previous code, and guard the change with a patch. To keep the new code, use 'raftoral workflow repair' or 'raftoral batch start repair'."
+                : "Deploy the previous code, and guard the change with a patch. To keep the new code, 'raftoral workflow repair --dry-run' says whether a repair is safe."
         case Wait.unknownType:
             isSwift
                 ? "Register the workflow on all nodes."
@@ -245,7 +245,7 @@ struct Explanation {
         case Wait.timeout: "Look for workflow code that blocks, and check the workers' logs."
         case Self.unfitResult:
             "Deploy code that accepts the stored result. If an operator has given a wrong one, you can instead reset the workflow "
-                + "to before the step, which then runs again with its key."
+                + "to before the step, which then runs again with its key. Give --event the WorkflowTaskCompleted event before it."
         case Wait.codec: "Give all nodes the codec and its keys, and restart them."
         default: "Fix the code and deploy it. The workflows then continue automatically."
         }

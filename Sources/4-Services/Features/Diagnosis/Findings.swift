@@ -137,7 +137,7 @@ extension Finding {
             summary:
                 "\(failed.lately) of the last \(ended.lately) runs of \(type.type.shortened(to: 100)) have failed or timed out.\(before)",
             remedy:
-                "Check their failures and the last deployment. After a fix, 'raftoral batch start repair' retries them from the failed step.",
+                "Check their failures and the last deployment. 'raftoral status' says for each group of failures whether to retry it.",
             query: "WorkflowType = \(Explanation.quoted(type.type)) AND ExecutionStatus IN ('Failed', 'TimedOut')"
                 + " AND CloseTime >= '\(CivilDate.text(seconds: max(0, first) / 1_000))'",
             workflowTypes: [type.type])

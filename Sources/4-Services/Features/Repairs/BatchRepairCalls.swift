@@ -93,7 +93,12 @@ struct BatchRepairCalls {
         guard call.accept(unless: request.options.problem) else { return }
         let variant = BatchVariant(
             repairs: true, allowsRepeats: request.allowsRepeats, decidesAgain: request.decidesAgain,
-            steps: request.steps)
+            steps: request.steps, ifAdvised: request.ifAdvised)
+        guard !request.ifAdvised || workflows.engine.rules.decidesAboutEndedRuns else {
+            return call.fail(
+                .failedPrecondition,
+                "a job can follow the advice only once all nodes run this release: finish the upgrade")
+        }
         start(request, .resetOperation(.init(identity: request.identity)), variant, for: call)
     }
 
@@ -106,7 +111,8 @@ struct BatchRepairCalls {
 
     func startBatchDismissal(_ call: any ServiceCall, _ request: StartBatchDismissalRequest) {
         start(
-            request, .cancellationOperation(.init(identity: request.identity)), BatchVariant(dismisses: true), for: call
+            request, .cancellationOperation(.init(identity: request.identity)),
+            BatchVariant(dismisses: true, ifAdvised: request.ifAdvised), for: call
         )
     }
 

@@ -19,6 +19,8 @@ struct RepairOptions: Sendable {
     /// Only for the preview of an ordinary reset.
     var dropsSignals = false
     var dropsUpdates = false
+    /// A batch job skips each run whose advice is another action.
+    var ifAdvised = false
 
     var problem: String? {
         guard steps.count <= Self.namedStepCountMax, steps.allSatisfy({ $0.utf8.count <= Validation.nameByteCountMax })
@@ -40,10 +42,14 @@ protocol RepairChoices {
     var allowsRepeats: Bool { get }
     var decidesAgain: Bool { get }
     var steps: [String] { get }
+    var ifAdvised: Bool { get }
 }
 
 extension RepairChoices {
-    var options: RepairOptions { RepairOptions(allowsRepeats: allowsRepeats, decidesAgain: decidesAgain, steps: steps) }
+    var ifAdvised: Bool { false }
+    var options: RepairOptions {
+        RepairOptions(allowsRepeats: allowsRepeats, decidesAgain: decidesAgain, steps: steps, ifAdvised: ifAdvised)
+    }
 }
 
 extension PlanRepairRequest: RepairChoices {}
@@ -54,9 +60,9 @@ extension ExamineRelativeRequest: RepairChoices {}
 extension BatchVariant: RepairChoices {}
 
 extension BatchJob {
-    /// Nil unless the job repairs, or judges its resets.
+    /// Nil unless the job repairs, or judges its resets or dismissals.
     var repairOptions: RepairOptions? {
-        guard let variant, variant.repairs || variant.judgesResets else { return nil }
+        guard let variant, variant.repairs || variant.judgesResets || variant.ifAdvised else { return nil }
         var options = variant.options
         options.consentMilliseconds = part?.homeMilliseconds ?? startedMilliseconds
         return options

@@ -9,6 +9,8 @@ import RaftoralTemporalMessages
 struct PlannedRepair: Sendable {
     var plan: RepairPlan
     var resets: [ExecutionCommand.Reset] = []
+    /// It retries nothing but compensations.
+    var onlyCompensates = false
 }
 
 /// Plans and judges the repair or the reset of one run with its family, on a thread of the store.
@@ -59,7 +61,7 @@ struct RepairPlanner {
     func plan(_ run: Execution, eventID: Int64 = 0) throws(StorageError) -> PlannedRepair {
         var repair = try attempt(run) { repair in
             if eventID == 0 { try fill(&repair, run, as: .selected) } else { try describe(&repair.plan, run, eventID) }
-            try checkParent(of: run, &repair.plan)
+            try checkParent(of: run, onlyCompensates: repair.onlyCompensates, &repair.plan)
         }
         let hasCompensated = eventID == 0 && repair.plan.obstacle.isEmpty && repair.plan.compensationNotice != nil
         let copy = hasCompensated && !run.isRunning ? try planCopy(run) : nil
@@ -67,6 +69,10 @@ struct RepairPlanner {
         repair.plan.decide(allowsRepeats: options.allowsRepeats)
         if eventID == 0 {
             repair.plan.advice = Advice(on: repair.plan, hasEnded: !run.isRunning, mayCopy: copy?.isSafe == true)
+        }
+        if options.ifAdvised, repair.plan.obstacle.isEmpty, repair.plan.advice?.action != Advice.Action.repair.rawValue
+        {
+            repair.plan.refuse(Advice.otherwise)
         }
         if repair.resets.contains(where: { $0.repair?.dueMilliseconds ?? 0 > options.consentMilliseconds }) {
             repair.plan.obstacle = "A timer has become due since the job was started. Preview the repair again."
@@ -95,7 +101,8 @@ struct RepairPlanner {
                 answer.resets = repair?.resets.map { ExecutionCommand.reset($0).encoded() } ?? []
             } else if let parent = try family.run(question.run, of: id), parent.state.resetRun == 0 {
                 // The child names the run that has started it, but the run of a reset may have adopted it since.
-                answer.mayHaveReacted = try mayHaveReacted(parent, toChildOf: eventID, level: level)
+                answer.mayHaveReacted = try mayHaveReacted(
+                    parent, toChildOf: eventID, question.onlyCompensates, level: level)
             }
         }
         if !failure.plan.obstacle.isEmpty { answer.plan = failure.plan }
@@ -137,6 +144,10 @@ struct RepairPlanner {
         if newest?.id != run.id { plan.doubt(.wanted, newer, hasConsent: !isCopied) }
         try compare(run, steps, point, options, level: 0, &plan)
         (plan.summary, plan.eventID) = (point.summary, eventID)
+        for step in steps.all + steps.paused where step.isUnanswered && !step.allowsRetries {
+            plan.doubt(
+                .actsOnce, "The single attempt of \(step.title) may have acted, and nobody has answered its pause.")
+        }
         guard let notice = plan.compensationNotice else { return }
         // The task that has begun an unfinished compensation begins it again.
         let continues = steps.all.filter(point.drops).allSatisfy {
@@ -189,6 +200,10 @@ struct RepairPlanner {
         repair.plan.summary = point.summary
         (repair.plan.eventID, repair.plan.faultEventID) = (cut.eventID, point.faultID)
         if point.isAccidental(steps, isRoot: role.level == 0) { repair.plan.isAccidental = true }
+        if point.isOfCode, steps.hasFinalFailure {
+            repair.plan.caution("The workflow '\(run.request.workflowID.shortened(to: 100))' has failed on purpose.")
+        }
+        repair.onlyCompensates = point.onlyCompensates(steps)
         if let obstacle = difference.obstacle { throw obstacle }
         if role == .selected { try requireNamedSteps(in: repair.plan, steps, point) }
         // In doubt, the code has to replay the new history before any activity runs.
@@ -247,9 +262,9 @@ struct RepairPlanner {
 
     // MARK: - Parents
 
-    private func checkParent(of run: Execution, _ plan: inout RepairPlan) throws {
+    private func checkParent(of run: Execution, onlyCompensates: Bool, _ plan: inout RepairPlan) throws {
         guard run.state.parent != nil, !run.isRunning, run.state.status != .completed else { return }
-        if try parentMayHaveReacted(to: run, level: 0) {
+        if try parentMayHaveReacted(to: run, onlyCompensates, level: 0) {
             plan.doubt(
                 .unhandled, "The parent workflow may have compensated for this child, or done its work in another way.")
         }
@@ -260,23 +275,35 @@ struct RepairPlanner {
     }
 
     /// False if the parent has finished without waiting for the child, or if a safe repair of the family would retry the child too.
-    private func parentMayHaveReacted(to child: Execution, level: Int) throws -> Bool {
+    private func parentMayHaveReacted(to child: Execution, _ onlyCompensates: Bool, level: Int) throws -> Bool {
         guard let link = child.state.parent else { return false }
         guard level < Self.repairedLevelCountMax, !family.isTooLarge else { return true }
         guard family.owns(link.execution.workflowID) else {
-            return ask(about: link.execution, eventID: link.initiatedEventID, level: level)?.mayHaveReacted ?? true
+            return ask(
+                about: link.execution, eventID: link.initiatedEventID, onlyCompensates: onlyCompensates, level: level)?
+                .mayHaveReacted ?? true
         }
         guard let parent = try family.reader.runWithoutEvents(link.run)?.get() else { return true }
-        return try mayHaveReacted(parent, toChildOf: link.initiatedEventID, level: level)
+        return try mayHaveReacted(parent, toChildOf: link.initiatedEventID, onlyCompensates, level: level)
     }
 
-    private func mayHaveReacted(_ parent: Execution, toChildOf eventID: Int64, level: Int) throws -> Bool {
+    private func mayHaveReacted(_ parent: Execution, toChildOf eventID: Int64, _ onlyCompensates: Bool, level: Int)
+        throws -> Bool
+    {
         guard !parent.isRunning else { return true }
         if parent.state.status == .completed || parent.state.status == .continuedAsNew {
             return RunSteps(of: try family.withHistory(parent))[eventID]?.endID != Int64.max
         }
-        let whole = try attempt(parent) { try fill(&$0, parent, as: .parent(ofEvent: eventID)) }
-        return try !whole.plan.leavesChildrenFree || parentMayHaveReacted(to: parent, level: level + 1)
+        if onlyCompensates, parent.state.status == .canceled {
+            // The cancellation has asked for these compensations. Only a later step can have taken their place.
+            let steps = RunSteps(of: try family.withHistory(parent))
+            let since = min(steps[eventID]?.endID ?? 0, steps.timeline.cancelRequestID ?? 0)
+            if steps.begun(from: since).contains(where: { $0.kind != .cancellation }) { return true }
+        } else {
+            let whole = try attempt(parent) { try fill(&$0, parent, as: .parent(ofEvent: eventID)) }
+            if !whole.plan.leavesChildrenFree { return true }
+        }
+        return try parentMayHaveReacted(to: parent, onlyCompensates, level: level + 1)
     }
 
     // MARK: - Children
@@ -339,14 +366,16 @@ struct RepairPlanner {
     }
 
     /// - Parameter eventID: not 0: the relative is a parent, and this event has started its child.
-    private func ask(about relative: Temporal.WorkflowExecution, eventID: Int64 = 0, level: Int)
+    private func ask(
+        about relative: Temporal.WorkflowExecution, eventID: Int64 = 0, onlyCompensates: Bool = false, level: Int
+    )
         -> ExamineRelativeResponse?
     {
         family.ask(
             ExamineRelativeRequest(
                 workflowID: relative.workflowID, run: relative.runID, initiatedEventID: eventID,
                 level: UInt32(clamping: level), resetRequest: request.encoded(), decidesAgain: options.decidesAgain,
-                steps: options.forChildren.steps))
+                steps: options.forChildren.steps, onlyCompensates: onlyCompensates))
     }
 }
 

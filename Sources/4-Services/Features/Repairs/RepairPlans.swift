@@ -43,6 +43,7 @@ extension RepairPlan {
         }
         add(warnings: other.warnings)
         keptStepCount += other.keptStepCount
+        if let reason = other.cautions.first { caution(reason) }
         isAccidental = isAccidental || other.isAccidental
     }
 

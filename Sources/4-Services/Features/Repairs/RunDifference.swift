@@ -75,7 +75,7 @@ struct RunDifference {
                 .unhandled,
                 "The \(step.title) ran after the failure, perhaps to compensate for earlier steps. It is not undone, and may run again."
             )
-        } else if step.kind != .activity || step.hasEnded || step.isInDoubt {
+        } else if step.kind != .activity || step.hasEnded || step.isInDoubt || step.hadEarlierRun {
             let rename = step.isOfFunction ? " Under another name it gets a new key, and acts a second time." : ""
             doubt(.actsOnce, "The \(step.title) would run again if the code still has it. It is not undone.\(rename)")
         }
@@ -151,6 +151,13 @@ struct RunDifference {
             doubt(
                 .actsOnce, "The \(step.title) had started, and its handler would begin anew, with all its steps.",
                 of: step)
+        }
+        if step.isFinalFailure, !step.isCompensation {
+            plan.caution("The \(step.title) has failed on purpose.")
+        } else if !step.allowsRetries, step.startedID != nil, !step.wasRefused {
+            let text = "The \(step.title) allows a single attempt, which may have acted before it failed."
+            plan.caution(text)
+            if !step.isInDoubt { plan.add(warnings: [text]) }
         }
         if step.progress == .kept, !isResumed {
             doubt(

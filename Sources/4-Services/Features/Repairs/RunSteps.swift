@@ -34,6 +34,10 @@ struct RunStep {
     var isInDoubt = false
     var allowsRetries = true
     var wasRetried = false
+    /// A run before a repair or a reset may have made attempts, of which this one knows nothing.
+    var hadEarlierRun = false
+    /// It has used up its attempts, and no operator has answered.
+    var isUnanswered = false
     /// The step, its retry policy or an operator has declared the failure final.
     var isFinalFailure = false
     /// It has said that it has not acted. After any other failure, only the answer may have been lost.
@@ -83,6 +87,8 @@ struct RunSteps {
     /// The code has failed the workflow, and has said that a retry would not help.
     private(set) var hasFinalFailure: Bool
     let hasTimedOut: Bool
+    /// The last event that marks a repair or a reset.
+    private var resetID: Int64 = 0
     private var indexes: [Int64: Int] = [:]
 
     /// Precondition: the history is whole.
@@ -112,6 +118,7 @@ struct RunSteps {
                 kind: .step, name: $0.step?.attributes.activityType.name ?? "", key: keys?[$0.position] ?? "",
                 eventID: .max,
                 taskID: .max, begunID: .max, isInDoubt: true, allowsRetries: $0.step?.isSingleAttempt == false,
+                isUnanswered: true,
                 undoneKey: $0.undoneKey)
         }
     }
@@ -132,6 +139,8 @@ struct RunSteps {
         for index in all.indices where all[index].kind == .activity && all[index].outcome != .completed {
             all[index].progress = run.activities.progress(ofFailed: all[index].eventID, endID: all[index].endID)
             if !all[index].hasEnded { all[index].isInDoubt = true }
+            // The step of a function has its former key even if the code has begun it again.
+            all[index].hadEarlierRun = all[index].eventID < resetID || resetID > 0 && all[index].isOfFunction
             // Neither the step of a function nor one that no worker has had can have heartbeat details.
             if all[index].isOfFunction || all[index].startedID == nil && !all[index].isInDoubt {
                 all[index].progress = .nothing
@@ -140,7 +149,8 @@ struct RunSteps {
         for activity in run.activities.unfinished {
             change(activity.scheduledEventID) {
                 $0.isPaused = activity.pause != nil
-                $0.isInDoubt = activity.isStarted || activity.attempt > 1
+                $0.isUnanswered = activity.isExhausted
+                $0.isInDoubt = activity.isStarted || activity.attempt > 1 || activity.isExhausted
                 $0.progress = activity.heartbeatDetails.isEmpty ? .nothing : .kept
             }
         }
@@ -197,7 +207,9 @@ struct RunSteps {
         // Field 3 of `WorkflowTaskCompletedMetadata` is the name of the SDK.
         case .workflowTaskCompletedEventAttributes(let task) where !isOfFunction:
             isOfFunction = NumberedFields(task.sdkMetadata[...]).text(3).hasPrefix("raftoral-")
-        case .workflowTaskFailedEventAttributes(let task) where task.cause == .resetWorkflow: baseRunID = task.baseRunID
+        case .workflowTaskFailedEventAttributes(let task) where task.cause == .resetWorkflow:
+            baseRunID = task.baseRunID
+            resetID = id
         case .workflowExecutionFailedEventAttributes(let end):
             hasFinalFailure = hasFinalFailure || isOfFunction || FailureChain(end.failure).isFinal
         default: return
@@ -238,7 +250,8 @@ struct RunSteps {
         case .activityTaskFailedEventAttributes(let step):
             end(step.scheduledEventID, .failed, id, step.failure)
             change(step.scheduledEventID) {
-                $0.isFinalFailure = step.retryState == .nonRetryableFailure
+                // Our SDKs do not retry a misuse of their API either, but a fix helps.
+                $0.isFinalFailure = step.retryState == .nonRetryableFailure && $0.failure?.cause != "UsageError"
                 $0.wasRefused = $0.isFinalFailure && !$0.wasRetried && $0.failure?.isFinal == true
                 // Its worker has stopped the body, or an operator has failed it after a timeout.
                 $0.isInDoubt = $0.failure?.isInterruption == true

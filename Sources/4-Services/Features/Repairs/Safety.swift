@@ -21,6 +21,9 @@ extension RepairPlan {
         if hasConsent { add(warnings: [evidence]) } else { add(risks: [evidence], against: [condition.rawValue]) }
     }
 
+    /// Notes why a repair that needs no consent is not advised.
+    mutating func caution(_ reason: String) { if cautions.isEmpty { cautions = [reason] } }
+
     /// The conditions that also bind the repair of a single child. The others are only about what runs again.
     var leavesChildrenFree: Bool {
         let binding: [SafetyCondition] = [.unhandled, .notUndone, .wanted]
@@ -74,7 +77,9 @@ extension RepairPlan {
 }
 
 extension Advice {
-    enum Action: String { case repair, copy, dismiss }
+    enum Action: String { case repair, copy, dismiss, settle }
+
+    static let otherwise = "That is not advised for this run: 'raftoral workflow describe' says what is."
 
     init(_ action: Action?, _ text: String) { self.init(action: action?.rawValue ?? "", text: text) }
 
@@ -83,14 +88,20 @@ extension Advice {
     init(on plan: RepairPlan, hasEnded: Bool, mayCopy: Bool) {
         let doubt = plan.compensationNotice ?? plan.doubts
         if !plan.isAccidental, plan.obstacle.isEmpty || plan.needsRepeats || plan.compensationNotice != nil {
-            let notice = plan.compensationNotice.map { " \($0)" } ?? ""
+            let notice =
+                plan.items(.compensated).first.map { " A saga has compensated with the \($0.kind) \($0.name)." } ?? ""
             self.init(.dismiss, "It has failed on purpose, so it needs no retry.\(notice) To take it off the list")
+        } else if doubt.isEmpty, let caution = plan.cautions.first {
+            self.init(
+                .settle,
+                "\(caution) Repair the run only if that may run again. Otherwise settle it by hand, and take it off the list"
+            )
         } else if doubt.isEmpty {
             self.init(.repair, "Fix the cause, then retry from the failed step")
         } else if mayCopy {
             self.init(.copy, "\(doubt) Fix the cause, then begin anew")
         } else if hasEnded {
-            self.init(.dismiss, "A retry is not safe. \(doubt) Once you have settled it by hand, take it off the list")
+            self.init(.settle, "A retry is not safe. \(doubt) Once you have settled it by hand, take it off the list")
         } else {
             self.init(nil, "A retry is not safe. \(doubt)")
         }

@@ -25,8 +25,10 @@ extension PlanBatchRepairResponse: MergedAnswer {
         let repairable = plans.filter(\.obstacle.isEmpty)
         var sum = repairable.reduce(into: RepairPlan()) { $0.include($1) }
         sum.close()
-        // A job skips what it cannot repair, so one run that it can is enough to advise it.
-        let advice = (plans.first { $0.advice?.action == Advice.Action.repair.rawValue } ?? plans.first)?.advice
+        // The job of a hint skips the runs that have other advice, so one run is enough to advise it.
+        let all = plans.compactMap(\.advice)
+        func first(_ action: Advice.Action) -> Advice? { all.first { $0.action == action.rawValue } }
+        let advice = first(.repair) ?? first(.dismiss) ?? all.first
         return Self(
             count: shards.reduce(0) { $0 &+ $1.count }, plans: Array(plans), repairableCount: UInt64(repairable.count),
             repeatedSteps: sum.repeatedSteps, warnings: sum.warnings, changes: sum.changes,

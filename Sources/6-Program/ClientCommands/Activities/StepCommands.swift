@@ -59,7 +59,10 @@ package struct StepCommand: NamedCommand {
 
         private func find(_ client: ClusterClient) async throws(ClientFailure) -> PausedStepView {
             let all = try await client.pausedSteps(of: try await client.execution(run), in: run.scope.name)
-            guard !all.isEmpty else { throw ClientFailure("\(run.id) has no paused step.", .notFound) }
+            guard !all.isEmpty else {
+                throw ClientFailure(
+                    "\(run.id) has no paused step. 'raftoral step list' also shows those of children.", .notFound)
+            }
             let byID = all.filter { step?.isExactly($0.stepID) == true }
             let matches = (byID.isEmpty ? all.filter { step?.isExactly($0.name) ?? true } : byID)
                 .filter { pause ?? $0.pauseID == $0.pauseID }

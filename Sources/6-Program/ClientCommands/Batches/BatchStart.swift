@@ -61,6 +61,8 @@ extension BatchCommand {
         @Flag(help: "For update-activities: restore the original options.") var restoreOptions = false
         @Flag(help: "For the actions on steps: also single attempts, whose work may then be done twice.")
         var evenIfActed = false
+        @Flag(help: "For repair and dismiss: skip each run for which 'workflow describe' advises something else.")
+        var ifAdvised = false
         @Include var scope: NamespaceOption
         @Include(title: "Options for complete-steps") var result: StepResultOptions
         @Include(title: "Options for repair") var repair: RepairFlags
@@ -81,6 +83,7 @@ extension BatchCommand {
             try allow(
                 "--allow-repeats", repair.allowRepeats, for: .repair, .retry, .reset, .resetToFirstTask,
                 .resetToLastTask)
+            try allow("--if-advised", ifAdvised, for: .repair, .retry, .reset, .dismiss)
             try allow("--keep-paused", keepPaused, for: .resetActivities)
             try allow(
                 "--activity-type", activityType != nil, for: .pauseActivities, .unpauseActivities, .resetActivities,
@@ -119,7 +122,7 @@ extension BatchCommand {
                     job: job,
                     StartBatchDismissalRequest(
                         namespace: scope.name, query: try await filter(client) + binding, jobID: job, reason: reason,
-                        identity: "raftoral", runsPerSecond: Double(rate ?? 0)))
+                        identity: "raftoral", runsPerSecond: Double(rate ?? 0), ifAdvised: ifAdvised))
             } else if let operation = try operation() {
                 try await client.start(
                     job: job,
@@ -146,7 +149,7 @@ extension BatchCommand {
                         jobID: job,
                         reason: reason,
                         identity: "raftoral", runsPerSecond: Double(rate ?? 0), decidesAgain: repair.decideAgain,
-                        steps: repair.step))
+                        steps: repair.step, ifAdvised: ifAdvised))
             } else {
                 try await client.start(
                     job: job,
@@ -217,9 +220,12 @@ extension BatchCommand {
         private func planRepair(_ client: ClusterClient) async throws(ClientFailure) -> BatchPlanView {
             let request = PlanBatchRepairRequest(
                 namespace: scope.name, query: try await filter(client), allowsRepeats: repair.allowRepeats,
-                decidesAgain: repair.decideAgain, steps: repair.step)
+                decidesAgain: repair.decideAgain, steps: repair.step, ifAdvised: ifAdvised)
             let answer = try await client.call(request)
             try RepairFlags.requireCurrentRelease(answer.changes)
+            guard !ifAdvised || answer.plans.allSatisfy({ $0.advice != nil }) else {
+                throw ClientFailure("A node runs an older release, which gives no advice. Finish the upgrade first.")
+            }
             return BatchPlanView(answer, request)
         }
 

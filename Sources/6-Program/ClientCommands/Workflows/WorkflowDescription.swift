@@ -126,6 +126,7 @@ extension WorkflowCommands {
             let start = shellCommand("workflow start" + typedConnectionFlags(), in: target.scope.name)
             return (try? await client.call(request))?.advice?.sentence([
                 "repair": target.command("repair"), "dismiss": target.command("dismiss"),
+                "settle": target.command("dismiss"),
                 "copy": "\(start) --like=\(target.id.shellQuoted) --id-reuse allow-duplicate-failed-only",
             ])
         }

@@ -7,9 +7,12 @@ import RaftoralTemporalMessages
 extension Action {
     static let ofVerdicts: [Action] = [
         client("callOff", .repairs, weight: 3, [.id, .word(["dismissing", "cancelling"])], callOff),
-        client("dismissAll", .repairs, rarely: .init(counts: 0...1), [.id]) { clients, step in
+        client("dismissAll", .repairs, rarely: .init(counts: 0...1), [.id, .word(["each", "ifAdvised"])]) {
+            clients, step in
             let query = "WorkflowType = '\(step.cast.workflowType)' AND ExecutionStatus = 'Failed'"
-            await clients.write(StartBatchDismissalRequest(query: query, jobID: step.tag, reason: step.tag), step)
+            await clients.write(
+                StartBatchDismissalRequest(
+                    query: query, jobID: step.tag, reason: step.tag, ifAdvised: step[1] == "ifAdvised"), step)
         },
         client("judgedJob", .repairs, weight: 1, [.id, .word(["reset"])]) { clients, step in
             let id = clients.workflowID(step)

@@ -1611,10 +1611,14 @@ struct  Raftoral__Engine__BatchVariant
    * the job dismisses the ended runs that its request names for a cancellation
    */
   protobuf_c_boolean dismisses;
+  /*
+   * it repairs or dismisses only the runs for which the node advises that
+   */
+  protobuf_c_boolean if_advised;
 };
 #define RAFTORAL__ENGINE__BATCH_VARIANT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_variant__descriptor) \
-    , 0, 0, 0, 0, 0,NULL, RAFTORAL__ENGINE__STEP_ANSWER__STEP_ANSWER_UNSPECIFIED, {0,NULL}, 0, 0, 0 }
+    , 0, 0, 0, 0, 0,NULL, RAFTORAL__ENGINE__STEP_ANSWER__STEP_ANSWER_UNSPECIFIED, {0,NULL}, 0, 0, 0, 0 }
 
 
 /*

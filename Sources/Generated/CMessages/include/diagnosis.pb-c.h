@@ -746,10 +746,15 @@ struct  Raftoral__RepairPlan
    * of a repair
    */
   Raftoral__Advice *advice;
+  /*
+   * why the node does not advise a repair that needs no consent. They are among the warnings, too
+   */
+  size_t n_cautions;
+  char **cautions;
 };
 #define RAFTORAL__REPAIR_PLAN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__repair_plan__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0,NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0,NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL, 0,NULL }
 
 
 /*
@@ -759,7 +764,7 @@ struct  Raftoral__Advice
 {
   ProtobufCMessage base;
   /*
-   * repair, copy or dismiss. The node would accept it now, without consent. Empty: none
+   * repair, copy, dismiss, or settle: by hand, and then dismiss. None needs consent now. Empty: none
    */
   char *action;
   /*
@@ -846,10 +851,14 @@ struct  Raftoral__StartBatchDismissalRequest
    * 0: the default of batch jobs
    */
   double runs_per_second;
+  /*
+   * as in StartBatchRepairRequest
+   */
+  protobuf_c_boolean if_advised;
 };
 #define RAFTORAL__START_BATCH_DISMISSAL_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__start_batch_dismissal_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Raftoral__StartBatchDismissalResponse
@@ -1014,10 +1023,14 @@ struct  Raftoral__PlanBatchRepairRequest
    * 0: 200
    */
   uint32_t plan_count_max;
+  /*
+   * as in StartBatchRepairRequest
+   */
+  protobuf_c_boolean if_advised;
 };
 #define RAFTORAL__PLAN_BATCH_REPAIR_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__plan_batch_repair_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Raftoral__PlanBatchRepairResponse
@@ -1072,10 +1085,14 @@ struct  Raftoral__StartBatchRepairRequest
   protobuf_c_boolean decides_again;
   size_t n_steps;
   char **steps;
+  /*
+   * skips the runs whose advice is another one. From protocol level 10 on
+   */
+  protobuf_c_boolean if_advised;
 };
 #define RAFTORAL__START_BATCH_REPAIR_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__start_batch_repair_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0 }
 
 
 struct  Raftoral__StartBatchRepairResponse

@@ -90,9 +90,12 @@ extension ExecutionState {
             // Each cluster gives its own ids to pauses.
             var pause = one.pause
             pause?.pauseID = one.isExhausted ? 1 : 0
+            // No description says that an attempt is overdue. Its deadline marks it again after an import.
+            var unmarked = one
+            unmarked.overdueIndex = 0
             return [
                 one.id, one.eventID, one.attempt, options.encoded(), one.scheduledMilliseconds, one.attemptMilliseconds,
-                one.isStarted ? one.dueMilliseconds : nil, one.heartbeatDetails, one.lastFailure,
+                one.isStarted ? unmarked.dueMilliseconds : nil, one.heartbeatDetails, one.lastFailure,
                 one.cancelRequestedEventID, pause, one.isHeld, one.endedMilliseconds,
             ]
         }

@@ -4,7 +4,7 @@ import RaftoralTemporalMessages
 // A compensation must not overtake its step. So a step can ask that its timeout ends no attempt: the worker aborts the body, and the
 // attempt ends with that worker's report or with its lease. An attempt that continues is overdue, and its run counts as stuck.
 //
-// A reset schedules the activity anew, and a split keeps the attempt. No worker can renew an imported attempt, so that times out.
+// A reset schedules the activity anew, and a split keeps the attempt. An imported attempt ends with its lease.
 
 extension Temporal.RetryPolicy {
     /// A step asks by this entry among its non-retryable error types.

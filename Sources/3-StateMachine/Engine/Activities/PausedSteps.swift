@@ -173,6 +173,7 @@ extension ExecutionState {
         for index in activities.indices {
             activities[index].pause?.pauseID = 0
             activities[index].formerAttemptCount = 0
+            activities[index].waitsOnTimeout = false
         }
     }
 }

@@ -68,7 +68,9 @@ struct ForeignDescription {
             let queue = activity.attributes.taskQueue.name
             activity.attributes.taskQueue = .init(name: queue.isEmpty ? run.request.taskQueue.name : queue)
             activity.attributes.retryPolicy = activity.attributes.retryPolicy?.filled
-            activity.attributes.fillTimeouts(runTimeout: 0)
+            let waits = activity.attributes.retryPolicy?.waitsOnTimeout == true
+            activity.waitsOnTimeout = waits && activity.isStarted
+            activity.attributes.fillTimeouts(runTimeout: 0, waitsOnTimeout: waits)
             activity.optionByteCount = Int64(activity.attributes.optionByteCount)
             run.activities.modify(index) { $0 = activity }
         }

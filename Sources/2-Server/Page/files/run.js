@@ -151,7 +151,7 @@ function watchRun(visit, execution, history, pausedSteps) {
     const runIds = [execution.runId ?? ""];
     known.wait = info?.closeTime ? undefined : (await visit.call("GetWaits", { runIds })).waits?.[0];
     await pausedSteps.load(info?.closeTime ? {} : answer);
-    if (hasFailed(info)) known.failure ??= (await visit.call("GetFailures", { runIds })).failures?.[0];
+    if (hasFailed(info)) known.failure = (await visit.call("GetFailures", { runIds })).failures?.[0];
   });
   return () => {
     const { description, wait } = known;

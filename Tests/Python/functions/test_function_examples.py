@@ -50,7 +50,8 @@ def test_the_shop_charges_once_and_refunds(processes, node):
         for name in "aab":
             shop.put(f"/orders/{name}", json={"item": "book", "cents": 900}).raise_for_status()
         answers = [shop.post(f"/orders/{name}/approval", params={"approved": name == "a"}).status_code for name in "abc"]
-        assert processes.run("workflow", "reset", "b", "--to", "first-task", "--yes")[0] == 0
+        reset = "workflow", "reset", "b", "--to", "first-task", "--yes"
+        assert (processes.run(*reset)[0], processes.run(*reset, "--allow-repeats")[0]) == (1, 0)
         assert "was refunded" in processes.run("workflow", "result", "b")[2]
     with contextlib.closing(sqlite3.connect(processes.directory / "payments.sqlite")) as bank:
         assert answers == [200, 409, 404] and sorted(bank.execute("SELECT cents FROM charges")) == [(0,), (900,)]

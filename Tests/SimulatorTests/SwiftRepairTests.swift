@@ -147,7 +147,9 @@ final class SwiftRepairTests: SwiftRepairCluster {
     }
 
     func test_noRetryIsAdvisedOfWhatHasFailedOnPurpose() throws {
-        for (type, action) in [("payouts", "dismiss"), ("rejected", "dismiss"), ("unfit", "repair")] {
+        for (type, action) in [
+            ("payouts", "settle"), ("order", "dismiss"), ("rejected", "dismiss"), ("unfit", "repair"),
+        ] {
             try fail(type)
             XCTAssertEqual(try call(PlanRepairRequest(workflowID: "w")).advice?.action, action, type)
         }

@@ -7,11 +7,10 @@ import pytest
 
 from support.nodes import wait_for
 from support.temporal_player import SHORT, Player, command, payload
-from workflow_features.test_repair_consent import DOWN, Order, accept_update, cluster  # noqa: F401
+from workflow_features.played_orders import DOWN, ONCE, Order, accept_update, cluster  # noqa: F401
 
 FUNCTION = {"sdk_metadata": {"sdk_name": "raftoral-python"}}
 OUTAGE = {"message": "the bank answers 503", "application_failure_info": {"type": "OSError"}}
-ONCE = {"retry_policy": {"maximum_attempts": 1}}
 TWICE = {"retry_policy": {"maximum_attempts": 2, "initial_interval": SHORT}}
 PAUSING = {"retry_policy": {"maximum_attempts": 1, "non_retryable_error_types": ["RaftoralOnMaxAttempts:pause"]}}
 
@@ -274,3 +273,13 @@ def test_the_failed_refund_of_a_child_is_retried_unless_its_cancelled_parent_has
     order.history(having="child_workflow_execution_failed")
     order.decide(*[step(order, "refund")] * has_refunded, command("cancel_workflow_execution"))
     assert pay.plan().advice.action == ("settle" if has_refunded else "repair")
+
+
+def test_no_hint_dismisses_a_declined_order_whose_fee_is_not_refunded(order):
+    compensate(refunded := other(order, "refunded"))
+    begin(order, step(order, "fee"))
+    order.finish(order.activity_task())
+    order.decide(step(order, "charge"))
+    compensate(order, is_started=True)
+    assert (refunded.plan().advice.action, order.plan().advice.action) == ("dismiss", "settle")
+    assert "still be in effect: fee." in order.plan().advice.text

@@ -130,7 +130,8 @@ struct CopyPlanner {
             if step.hasSingleUseID {
                 plan.doubt(
                     .actsOnce,
-                    "The copy fails if it starts a child with a used id: \(step.key). Deploy the option reuse first.")
+                    "The copy fails if it starts a child with a used id: \(step.key). Deploy the option reuse first. The cluster cannot see that, so it will still ask."
+                )
             }
             if step.kind == .activity || step.kind == .step, let undoer = undoers[step.key] {
                 plan.add(.undone, RepeatedStep(kind: "step", name: "\(step.name) (by \(undoer))", count: 1))

@@ -68,7 +68,7 @@ struct RepairPlanner {
         if hasCompensated { repair.plan.refuseCompensated(copy: copy) }
         repair.plan.decide(allowsRepeats: options.allowsRepeats)
         if eventID == 0 {
-            repair.plan.advice = Advice(on: repair.plan, hasEnded: !run.isRunning, mayCopy: copy?.isSafe == true)
+            repair.plan.advice = Advice(on: repair.plan, of: run, copy: copy)
         }
         if options.ifAdvised, repair.plan.obstacle.isEmpty, repair.plan.advice?.action != Advice.Action.repair.rawValue
         {

@@ -1,3 +1,4 @@
+import RaftoralEngine
 import RaftoralMessages
 
 /// Running again is safe if these hold for the whole family of a run. The same ones judge a repair, a reset and a copy.
@@ -84,26 +85,35 @@ extension Advice {
     init(_ action: Action?, _ text: String) { self.init(action: action?.rawValue ?? "", text: text) }
 
     /// - Parameter plan: of a repair.
-    /// - Parameter mayCopy: a new start is safe.
-    init(on plan: RepairPlan, hasEnded: Bool, mayCopy: Bool) {
+    /// - Parameter copy: the verdict on a new start, if a saga has compensated.
+    init(on plan: RepairPlan, of run: Execution, copy: RepairPlan?) {
         let doubt = plan.compensationNotice ?? plan.doubts
+        let parent = run.state.parent.map { "First see what has become of its parent '\($0.execution.workflowID)'. " }
+        let settle = "\(parent ?? "")Once you have settled it by hand, take it off the list"
         if !plan.isAccidental, plan.obstacle.isEmpty || plan.needsRepeats || plan.compensationNotice != nil {
-            let notice =
-                plan.items(.compensated).first.map { " A saga has compensated with the \($0.kind) \($0.name)." } ?? ""
-            self.init(.dismiss, "It has failed on purpose, so it needs no retry.\(notice) To take it off the list")
+            let undo = plan.items(.compensated).first.map { " A saga has compensated with the \($0.kind) \($0.name)." }
+            let text = "It has failed on purpose, so it needs no retry.\(undo ?? "")"
+            // A dismissal must not hide a charge that the code has left.
+            let left = copy?.items(.forgotten).filter { $0.outcome != RunStep.Outcome.failed.rawValue }.map(\.name)
+            if left?.isEmpty ?? (plan.keptStepCount == 0) {
+                self.init(.dismiss, "\(text) To take it off the list")
+            } else {
+                let steps = left?.prefix(10).joined(separator: ", ") ?? "its completed steps"
+                self.init(
+                    .settle, "\(text) These may still be in effect: \(steps). If that is right, take it off the list")
+            }
         } else if doubt.isEmpty, let caution = plan.cautions.first {
-            self.init(
-                .settle,
-                "\(caution) Repair the run only if that may run again. Otherwise settle it by hand, and take it off the list"
-            )
+            self.init(.settle, "\(caution) Repair the run only if that may run again. \(settle)")
         } else if doubt.isEmpty {
             self.init(.repair, "Fix the cause, then retry from the failed step")
-        } else if mayCopy {
+        } else if copy?.isSafe == true {
             self.init(.copy, "\(doubt) Fix the cause, then begin anew")
-        } else if hasEnded {
-            self.init(.settle, "A retry is not safe. \(doubt) Once you have settled it by hand, take it off the list")
-        } else {
+        } else if run.isRunning {
             self.init(nil, "A retry is not safe. \(doubt)")
+        } else {
+            self.init(
+                .settle,
+                "A retry is not safe. \(doubt) \(copy.map { "Neither is a new start. \($0.doubts) " } ?? "")\(settle)")
         }
     }
 }

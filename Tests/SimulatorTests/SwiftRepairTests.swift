@@ -29,6 +29,8 @@ private final class Bank: Sendable {
     }
 }
 
+/// Its description is too short to be found in the failure of the workflow.
+private struct Down: Error {}
 private struct Outage: Error {}
 
 class SwiftRepairCluster: ClusterOfShards {
@@ -72,6 +74,14 @@ class SwiftRepairCluster: ClusterOfShards {
                     }
                 }
                 return 0
+            }
+        }
+        registry.register("terse") { (context, _: Int) -> Int in
+            try await context.saga { saga in
+                try await saga.step("charge", retry: .default.onMaxAttempts(.fail)) { _ -> Int in
+                    throw Down()
+                } undo: { _, _ in
+                }
             }
         }
         registry.register("single") { (context, _: Int) -> Int in
@@ -127,6 +137,11 @@ final class SwiftRepairTests: SwiftRepairCluster {
         }
     }
 
+    func test_aSagaCountsAsCompensatedWhateverItsError() throws {
+        try fail("terse")
+        XCTAssertEqual(try call(PlanRepairRequest(workflowID: "w")).advice?.action, "copy")
+    }
+
     func test_aFailedRefundIsRetriedBeforeACopy() throws {
         try fail("failedRefund")
         let copy = PlanCopyRequest(workflowID: "w")
@@ -148,7 +163,7 @@ final class SwiftRepairTests: SwiftRepairCluster {
 
     func test_noRetryIsAdvisedOfWhatHasFailedOnPurpose() throws {
         for (type, action) in [
-            ("payouts", "settle"), ("order", "dismiss"), ("rejected", "dismiss"), ("unfit", "repair"),
+            ("payouts", "settle"), ("order", "settle"), ("rejected", "dismiss"), ("unfit", "repair"),
         ] {
             try fail(type)
             XCTAssertEqual(try call(PlanRepairRequest(workflowID: "w")).advice?.action, action, type)

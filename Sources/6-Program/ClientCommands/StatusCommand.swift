@@ -184,8 +184,8 @@ extension FailureGroup {
                 "→ \(advice.text). This command shows the plan, and --yes runs it:",
                 job("repair --if-advised", reason: "retry"),
             ]
-        case "dismiss": return ["→ \(advice.text):", job("dismiss --if-advised", reason: "expected")]
-        default: return ["→ \(advice.text). Do that for each run, as its description says:", describe]
+        // Only people know whether an order is settled, so no hint dismisses a whole group.
+        default: return ["→ \(advice.text), as the description of each run says:", describe]
         }
     }
 }

@@ -107,14 +107,15 @@ def test_what_has_failed_on_purpose_gets_the_advice_to_dismiss_it(order):
         run.give_up()
     assert "on purpose" in (text := order.command(f"workflow describe {order.name}")[1]) and "workflow repair" not in text
     assert not order.plan().obstacle
-    assert "batch start dismiss" in (hint := group_of(order)) and "batch start repair" not in hint
+    assert "off the list" in (hint := group_of(order)) and "batch start" not in hint
     assert job(order, "dismiss")[0] == 0 and not group_of(order)
 
 
 def test_only_a_safe_copy_is_advised_after_a_compensation(order):
     for run in order, other(order, "told"):
-        begin(run, step(run, "charge", **ONCE))
-        exhaust(run)
+        begin(run, step(run, "charge", **TWICE))
+        for _ in range(2):
+            exhaust(run)
         if run is not order:
             run.signal(signal_name="move")
         run.decide(refund(run))
@@ -283,3 +284,27 @@ def test_no_hint_dismisses_a_declined_order_whose_fee_is_not_refunded(order):
     compensate(order, is_started=True)
     assert (refunded.plan().advice.action, order.plan().advice.action) == ("dismiss", "settle")
     assert "still be in effect: fee." in order.plan().advice.text
+
+
+def test_a_charge_that_was_open_beside_a_decline_is_not_dismissed(order):
+    begin(order, step(order, "charge"), step(order, "hotel"))
+    order.fail(order.take(2)["hotel#1"])
+    order.give_up()
+    assert "still be in effect: charge." in order.plan().advice.text
+
+
+def test_an_outage_that_the_code_has_wrapped_is_not_dismissed(order):
+    begin(order, step(order, "charge", **ONCE))
+    exhaust(order)
+    order.decide(refund(order))
+    order.finish(order.activity_task())
+    order.give_up("booking failed")
+    assert order.plan().advice.action == "settle"
+
+
+def test_no_reset_repeats_a_completed_single_attempt_that_chose_to_pause(order):
+    begin(order, step(order, "ticket", **PAUSING))
+    order.finish(order.activity_task())
+    order.decide()
+    assert list(order.plan(event_id=4).broken_conditions) == ["actsOnce"]
+    assert not order.plan(event_id=len(order.kinds())).obstacle

@@ -245,7 +245,7 @@ struct Explanation {
         case Wait.timeout: "Look for workflow code that blocks, and check the workers' logs."
         case Self.unfitResult:
             "Deploy code that accepts the stored result. If an operator has given a wrong one, you can instead reset the workflow "
-                + "to before the step, which then runs again with its key. Give --event the WorkflowTaskCompleted event before it."
+                + "to before the step, if that may run again with its key. Give --event the WorkflowTaskCompleted event before it."
         case Wait.codec: "Give all nodes the codec and its keys, and restart them."
         default: "Fix the code and deploy it. The workflows then continue automatically."
         }

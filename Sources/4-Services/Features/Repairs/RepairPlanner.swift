@@ -144,9 +144,10 @@ struct RepairPlanner {
         if newest?.id != run.id { plan.doubt(.wanted, newer, hasConsent: !isCopied) }
         try compare(run, steps, point, options, level: 0, &plan)
         (plan.summary, plan.eventID) = (point.summary, eventID)
-        for step in steps.all + steps.paused where step.isUnanswered && !step.allowsRetries {
+        for step in steps.all + steps.paused where !step.allowsRetries {
+            guard step.isUnanswered || step.choosesPause && step.hasEnded && step.endID >= eventID else { continue }
             plan.doubt(
-                .actsOnce, "The single attempt of \(step.title) may have acted, and nobody has answered its pause.")
+                .actsOnce, "The single attempt of \(step.title) may have acted, and would run again.")
         }
         guard let notice = plan.compensationNotice else { return }
         // The task that has begun an unfinished compensation begins it again.
@@ -201,7 +202,9 @@ struct RepairPlanner {
         (repair.plan.eventID, repair.plan.faultEventID) = (cut.eventID, point.faultID)
         if point.isAccidental(steps, isRoot: role.level == 0) { repair.plan.isAccidental = true }
         if point.isOfCode, steps.hasFinalFailure {
-            repair.plan.caution("The workflow '\(run.request.workflowID.shortened(to: 100))' has failed on purpose.")
+            repair.plan.caution(
+                "The workflow '\(run.request.workflowID.shortened(to: 100))' has declared its failure final, but an outage may have caused it."
+            )
         }
         repair.onlyCompensates = point.onlyCompensates(steps)
         if let obstacle = difference.obstacle { throw obstacle }

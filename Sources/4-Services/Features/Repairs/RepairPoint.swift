@@ -70,7 +70,8 @@ struct RepairPoint {
 
     /// False if all that has failed was declared final. The end of a child that its parent has stopped says nothing.
     func isAccidental(_ steps: RunSteps, isRoot: Bool) -> Bool {
-        if isOfCode { return !steps.hasFinalFailure }
+        // Code may wrap an outage in a final failure of its own.
+        if isOfCode { return !steps.hasFinalFailure || steps.all.contains { $0.hasFailed && !$0.isFinalFailure } }
         if reason != .failure, isRoot || steps.hasTimedOut { return true }
         return retried.compactMap { steps[$0] }.contains {
             $0.hasFailed && ($0.isCompensation || !$0.isFinalFailure && ($0.child == nil || drops($0)))

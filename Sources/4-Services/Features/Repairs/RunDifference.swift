@@ -23,7 +23,8 @@ struct RunDifference {
         self.plan.add(warnings: point.warnings)
         let firstFailureID = point.retried.compactMap { steps[$0]?.endID }.min() ?? .max
         // The error with which the code has ended is then the one that began the compensations, so its fix cannot replay them.
-        let lastNewsIDs = point.isOfCode ? steps.timeline.tasks.last?.newsIDs ?? [] : []
+        var lastNewsIDs = Set(point.isOfCode ? steps.timeline.tasks.last?.newsIDs ?? [] : [])
+        if point.isOfCode, let last = steps.timeline.checkpoints.last { lastNewsIDs.insert(last.eventID) }
         let onlyCompensates = point.onlyCompensates(steps)
         for step in steps.all {
             let isAfterFailure = step.begunID > firstFailureID

@@ -38,6 +38,8 @@ struct RunStep {
     var hadEarlierRun = false
     /// It has used up its attempts, and no operator has answered.
     var isUnanswered = false
+    /// Its code has asked that only an operator gives it further attempts.
+    var choosesPause = false
     /// The step, its retry policy or an operator has declared the failure final.
     var isFinalFailure = false
     /// It has said that it has not acted. After any other failure, only the answer may have been lost.
@@ -182,6 +184,7 @@ struct RunSteps {
             add(.activity, step.activityType.name, step.activityID, id)
             change(id) {
                 $0.allowsRetries = step.retryPolicy.map { $0.maximumAttempts != 1 } ?? false
+                $0.choosesPause = step.retryPolicy?.onMaxAttempts == .pause
                 guard $0.isCompensation else { return }
                 let undone = (try? Temporal.Payloads(decoding: step.input))?.payloads.first?.metadata["undoes"]
                 $0.undoneKey = String(decoding: undone ?? [], as: UTF8.self)

@@ -87,33 +87,36 @@ extension Advice {
     /// - Parameter plan: of a repair.
     /// - Parameter copy: the verdict on a new start, if a saga has compensated.
     init(on plan: RepairPlan, of run: Execution, copy: RepairPlan?) {
-        let doubt = plan.compensationNotice ?? plan.doubts
+        let undo = plan.items(.compensated).first.map { "A saga has compensated with the \($0.kind) \($0.name)." }
+        let doubt = undo ?? plan.doubts
         let parent = run.state.parent.map { "First see what has become of its parent '\($0.execution.workflowID)'. " }
         let settle = "\(parent ?? "")Once you have settled it by hand, take it off the list"
-        if !plan.isAccidental, plan.obstacle.isEmpty || plan.needsRepeats || plan.compensationNotice != nil {
-            let undo = plan.items(.compensated).first.map { " A saga has compensated with the \($0.kind) \($0.name)." }
-            let text = "It has failed on purpose, so it needs no retry.\(undo ?? "")"
-            // A dismissal must not hide a charge that the code has left.
-            let left = copy?.items(.forgotten).filter { $0.outcome != RunStep.Outcome.failed.rawValue }.map(\.name)
-            if left?.isEmpty ?? (plan.keptStepCount == 0) {
-                self.init(.dismiss, "\(text) To take it off the list")
+        if !plan.isAccidental, plan.obstacle.isEmpty || plan.needsRepeats || undo != nil {
+            let text = "It has failed on purpose, so it needs no retry.\(undo.map { " \($0)" } ?? "")"
+            // A dismissal must not hide a charge that the code has left, or has stopped waiting for.
+            let steps =
+                copy?.items(.forgotten) ?? plan.items(.retried) + plan.items(.forgotten) + plan.items(.staysFailed)
+            var left = steps.filter { $0.outcome != RunStep.Outcome.failed.rawValue }.prefix(10).map(\.name)
+            if copy == nil, plan.keptStepCount > 0 { left.append("its completed steps") }
+            if left.isEmpty {
+                self.init(.dismiss, "\(text) You can take it off the list")
             } else {
-                let steps = left?.prefix(10).joined(separator: ", ") ?? "its completed steps"
+                let names = left.joined(separator: ", ")
                 self.init(
-                    .settle, "\(text) These may still be in effect: \(steps). If that is right, take it off the list")
+                    .settle, "\(text) These may still be in effect: \(names). If that is right, take it off the list")
             }
-        } else if doubt.isEmpty, let caution = plan.cautions.first {
-            self.init(.settle, "\(caution) Repair the run only if that may run again. \(settle)")
+        } else if doubt.isEmpty || copy?.isSafe == true, let caution = plan.cautions.first {
+            let way = undo.map { "\($0) Start it again" } ?? "Repair the run"
+            self.init(.settle, "\(caution) \(way) only if that may run again. \(settle)")
         } else if doubt.isEmpty {
             self.init(.repair, "Fix the cause, then retry from the failed step")
         } else if copy?.isSafe == true {
-            self.init(.copy, "\(doubt) Fix the cause, then begin anew")
+            self.init(.copy, "\(doubt) All is undone. Fix the cause, then begin anew")
         } else if run.isRunning {
             self.init(nil, "A retry is not safe. \(doubt)")
         } else {
-            self.init(
-                .settle,
-                "A retry is not safe. \(doubt) \(copy.map { "Neither is a new start. \($0.doubts) " } ?? "")\(settle)")
+            let anew = copy.map { "A new start is not safe either. \($0.doubts) " } ?? ""
+            self.init(.settle, "A retry is not safe. \(doubt) \(anew)\(settle)")
         }
     }
 }

@@ -27,8 +27,8 @@ extension PlanBatchRepairResponse: MergedAnswer {
         sum.close()
         // The job of a hint skips the runs that have other advice, so one run is enough to advise it.
         let all = plans.compactMap(\.advice)
-        func first(_ action: Advice.Action) -> Advice? { all.first { $0.action == action.rawValue } }
-        let advice = first(.repair) ?? first(.dismiss) ?? all.first
+        let open = all.filter { $0.action != Advice.Action.dismiss.rawValue }
+        let advice = open.first { $0.action == Advice.Action.repair.rawValue } ?? open.first ?? all.first
         return Self(
             count: shards.reduce(0) { $0 &+ $1.count }, plans: Array(plans), repairableCount: UInt64(repairable.count),
             repeatedSteps: sum.repeatedSteps, warnings: sum.warnings, changes: sum.changes,

@@ -45,6 +45,9 @@ extension Action {
         }
         await clients.caller.sleep(milliseconds: 1_500)
         let plan = await clients.read(PlanRepairRequest(workflowID: run.workflowID, run: run.runID), step)
+        // A cancellation asks for compensations, so it does not forbid their retry.
+        let names = plan?.repeatedSteps.map(\.name) ?? []
+        if step[1] == "cancelling", !names.isEmpty, names.allSatisfy({ $0.hasPrefix("undo ") }) { return }
         if plan?.obstacle.isEmpty == true, era == clients.outside.era {
             clients.auditor.report(.callOffsHold, "\(run.name) can be repaired without consent after \(step.tag)")
         }

@@ -20,6 +20,7 @@ final class Compensation: Sendable {
 /// A value that the tasks of a run share.
 private final class Guarded<Value: Sendable>: Sendable {
     private let lock = Lock()
+    // Guarded by the lock. `Mutex` would need no annotation, but causes false reports of the thread sanitizer on Linux.
     nonisolated(unsafe) private var value: Value
 
     init(_ value: Value) { self.value = value }

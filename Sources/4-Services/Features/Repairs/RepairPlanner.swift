@@ -27,7 +27,7 @@ struct RepairPlanner {
     private static let excess =
         "The failed child workflows are too many or too large for one reset. Retry the children first."
 
-    /// Why the planner looks at a run.
+    /// A run's relation to the run that the operator has selected.
     private enum Role: Equatable {
         case selected
         case child(level: Int)

@@ -88,6 +88,12 @@ class SwiftRepairCluster: ClusterOfShards {
             try await context.step("wire", retry: RetryPolicy.none.onMaxAttempts(.pause)) { () -> Int in throw Outage()
             }
         }
+        registry.register("attempts") { (context, _: Int) -> Int in
+            try await context.step("wire") { () -> Int in throw Outage() }
+        }
+        registry.register("oneAttempt") { (context, _: Int) -> Int in
+            try await context.step("wire", retry: .none) { () -> Int in throw Outage() }
+        }
         registry.register("rejected") { (_, _: Int) -> Int in throw WorkflowFailure("not approved") }
         registry.register("unfit") { (_, _: String) -> Int in 0 }
         return registry
@@ -159,6 +165,14 @@ final class SwiftRepairTests: SwiftRepairCluster {
         try call(
             Temporal.TerminateWorkflowExecutionRequest(namespace: namespace, workflowExecution: .init(workflowID: "w")))
         XCTAssertEqual(try call(PlanRepairRequest(workflowID: "w")).brokenConditions, ["actsOnce"])
+    }
+
+    func test_noRetryIsAdvisedOfAFailedSingleAttempt() throws {
+        for (type, action) in [("attempts", "repair"), ("oneAttempt", "settle")] {
+            try fail(type)
+            let plan = try call(PlanRepairRequest(workflowID: "w"))
+            XCTAssertEqual([plan.advice?.action, plan.obstacle], [action, ""], type)
+        }
     }
 
     func test_noRetryIsAdvisedOfWhatHasFailedOnPurpose() throws {

@@ -155,10 +155,10 @@ struct RunDifference {
         }
         if step.isFinalFailure, !step.isCompensation {
             plan.caution("The \(step.title) has failed on purpose.")
-        } else if !step.allowsRetries, step.startedID != nil, !step.wasRefused {
+        } else if step.hasUsedOnlyAttempt || !step.allowsRetries && step.startedID != nil && !step.wasRefused {
             let text = "The \(step.title) allows a single attempt, which may have acted before it failed."
             plan.caution(text)
-            if !step.isInDoubt { plan.add(warnings: [text]) }
+            if step.hasUsedOnlyAttempt || !step.isInDoubt { plan.add(warnings: [text]) }
         }
         if step.progress == .kept, !isResumed {
             doubt(

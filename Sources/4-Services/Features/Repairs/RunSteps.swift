@@ -33,6 +33,8 @@ struct RunStep {
     /// The step may have had its effect, although no worker has reported its result.
     var isInDoubt = false
     var allowsRetries = true
+    /// A Swift step has used up its only attempt. Its history has no retry policy, so `allowsRetries` stays true.
+    var hasUsedOnlyAttempt = false
     var wasRetried = false
     /// A run before a repair or a reset may have made attempts, of which this one knows nothing.
     var hadEarlierRun = false
@@ -165,6 +167,7 @@ struct RunSteps {
             // Its failure is only a text, which may be that of a timeout.
             $0.isInDoubt = !record.failure.isEmpty
             $0.isFinalFailure = record.isFinal
+            $0.hasUsedOnlyAttempt = record.hasUsedUpAttempts && record.attempt == 1
             $0.undoneKey = record.undoneKey
         }
         joinAdjacentFailure(id)

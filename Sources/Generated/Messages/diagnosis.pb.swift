@@ -1112,7 +1112,7 @@ public struct RepairPlan: WireMessage {
     public var isAccidental: Bool
     /// Of a repair.
     public var advice: Optional<Advice>
-    /// Why the node does not advise a repair that needs no consent. They are among the warnings, too.
+    /// Why the node does not advise a repair that needs no consent; at most 1.
     public var cautions: [String]
 
     public init(workflowID: String = "", runID: String = "", obstacle: String = "", summary: String = "", eventID: Int64 = 0, faultEventID: Int64 = 0, repeatedSteps: [RepeatedStep] = [], keptStepCount: UInt64 = 0, warnings: [String] = [], needsRepeats: Bool = false, changes: [RepairChange] = [], risks: [String] = [], brokenConditions: [String] = [], isAccidental: Bool = false, advice: Advice? = nil, cautions: [String] = []) {

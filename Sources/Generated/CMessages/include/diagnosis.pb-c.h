@@ -747,7 +747,7 @@ struct  Raftoral__RepairPlan
    */
   Raftoral__Advice *advice;
   /*
-   * why the node does not advise a repair that needs no consent. They are among the warnings, too
+   * why the node does not advise a repair that needs no consent; at most 1
    */
   size_t n_cautions;
   char **cautions;

@@ -14,16 +14,27 @@ struct StoredChains: Sendable {
     /// Returns the last run of the chain that began with `first`, or nil if it has expired or was deleted.
     func lastRunID(of first: Temporal.WorkflowExecution, in database: StateDatabase) throws(StorageError) -> String? {
         let last = try find(first.workflowID, endedFrom: expiry, "DESC", in: database) { $0.firstRunID == first.runID }
-        return last.flatMap { $0.status == .continuedAsNew ? nil : $0.runID }
+        return (last?.state).flatMap { $0.status == .continuedAsNew ? nil : $0.runID }
     }
 
     /// Returns the first run that is left of those which have continued `former` as new.
     func runID(after former: ExecutionState, in database: StateDatabase) throws(StorageError) -> String? {
-        try find(former.request.workflowID, endedFrom: max(expiry, former.closedMilliseconds), "ASC", in: database) {
+        let next = try find(
+            former.request.workflowID, endedFrom: max(expiry, former.closedMilliseconds), "ASC", in: database
+        ) {
             // The run of a reset, and its successors, have the request id of that reset.
             $0.firstRunID == former.firstRunID && $0.resetRequestID == former.resetRequestID && $0.attempt == 1
                 && ($0.status == .running || $0.closedIndex > former.closedIndex)
-        }?.runID
+        }
+        // A reset that is repeated after that deletion acts again, with the same request id. Its run has the start of an older one.
+        guard let next else { return nil }
+        let first: [UInt8]?
+        do {
+            first = try RunReader(database, group: .firstWorkflows).events(of: next.run, from: 1, byteCountMax: 0)
+                .first?.bytes
+        } catch { throw error as? StorageError ?? .damaged(file: database.path, offset: 0, reason: "\(error)") }
+        let start = first.flatMap { EventLog($0) }?.event(1)?.eventTime?.milliseconds
+        return start ?? .max < former.closedMilliseconds ? nil : next.state.runID
     }
 
     /// Returns the partner with its fate, or without one if a run is damaged.
@@ -46,7 +57,7 @@ struct StoredChains: Sendable {
     private func find(
         _ workflowID: String, endedFrom milliseconds: Int64, _ direction: StaticString, in database: StateDatabase,
         where isWanted: (ExecutionState) -> Bool
-    ) throws(StorageError) -> ExecutionState? {
+    ) throws(StorageError) -> (run: LogIndex, state: ExecutionState)? {
         let rows = try database.statement(
             """
             SELECT run, state FROM run_states INDEXED BY states_by_workflow WHERE namespace = ? AND workflow_id = ? AND closed_ms >= ?
@@ -56,7 +67,7 @@ struct StoredChains: Sendable {
         defer { rows.reset() }
         while try rows.step() {
             if let state = try database.state(rows.bytes(1), of: LogIndex(rows.number(0))), isWanted(state) {
-                return state
+                return (LogIndex(rows.number(0)), state)
             }
         }
         return nil

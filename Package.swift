@@ -27,7 +27,7 @@ let imports: KeyValuePairs = [
     "2-Server/Audit": "Transport Protobuf Messages Access ProtoJSON Router Cluster Reactor",
     "3-StateMachine/Model": "Messages",
     "3-StateMachine/Engine": "Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model",
-    "4-Services/Runtime": "Messages Model FoundationEssentials Synchronization",
+    "4-Services/Runtime": "Messages Model FoundationEssentials Glibc Synchronization",
     "4-Services/Workflows":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck Glibc",
     "4-Services/Features":
@@ -198,6 +198,8 @@ let package = Package(
         // The programs of docs/swift/embedding.md.
         program("greeter", "Examples/Greeter", "Raftoral"),
         program("caller", "Examples/Caller", "Raftoral"),
+        // The program of docs/tutorials/swift.md.
+        program("payroll", "Examples/Payroll", "Raftoral"),
         // The program of docs/swift/workflows.md.
         program("orders", "Examples/Orders", "Raftoral"),
         // The program of docs/swift/workflows.md#continue-as-new.

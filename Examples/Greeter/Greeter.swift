@@ -11,7 +11,7 @@ struct Greeting: Codable, Sendable {
 }
 
 struct Greet: Workflow {
-    static let onMaxAttempts = OnMaxAttempts.pause
+    static let isStrict = true
 
     func run(_ visitor: Visitor, _ context: Context<Self>) async throws -> Greeting {
         // Steps are recorded once. Put everything into them that may differ when the code runs again.

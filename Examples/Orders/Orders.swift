@@ -42,7 +42,7 @@ actor Shop {
 
 struct BuyOrder: Workflow {
     typealias Failure = OrderError
-    static let onMaxAttempts = OnMaxAttempts.pause
+    static let isStrict = true
     static let approval = Signal<Bool>("approval")
     let shop: Shop
 
@@ -72,7 +72,7 @@ struct BuyOrder: Workflow {
 }
 
 struct Shipment: Workflow {
-    static let onMaxAttempts = OnMaxAttempts.pause
+    static let isStrict = true
 
     func run(_ parcel: Parcel, _ context: Context<Self>) async throws -> String {
         try await context.step("ship") { "parcel with \(parcel.item)" }

@@ -18,7 +18,7 @@ struct Plan: Codable, Sendable {
 /// Bills every month until somebody cancels it.
 struct Subscription: Workflow {
     typealias Progress = Plan
-    static let onMaxAttempts = OnMaxAttempts.pause
+    static let isStrict = true
     static let price = Signal<Int>("price")
     /// The key is the same whenever the step is repeated.
     let charge: @Sendable (Plan, _ key: StepToken) async throws -> Void
@@ -31,7 +31,9 @@ struct Subscription: Workflow {
             if let cents = try await context.next(Self.price, within: .seconds(wait)) {
                 plan.cents = cents
             } else {
-                try await context.step("charge", retry: .untilItSucceeds) { [plan] in try await charge(plan, $0) }
+                try await context.step("charge", id: plan.paidMonths, retry: .untilItSucceeds) { [plan] in
+                    try await charge(plan, $0)
+                }
                 plan.paidMonths += 1
             }
             try await context.report(plan)

@@ -50,12 +50,35 @@ final class BoundStepTests: XCTestCase {
         }
     }
 
+    func test_aResultAfterTheTimeoutCounts() throws {
+        let (cluster, run) = try TestCluster.running(
+            saga { context, saga, ledger in
+                try await saga.noted("charge", ledger, timeout: .seconds(1), retry: .none) {
+                    await context.work(seconds: 30)
+                    return 1
+                }
+            })
+        XCTAssertEqual(try cluster.outcome(run), "completed 0")
+    }
+
+    func test_aRegisteredCompensationWaitsForABodyThatHasTimedOut() throws {
+        let code = saga { context, undo, ledger in
+            undo("release") { _ in ledger.record("released") }
+            try await context.step("reserve", timeout: .seconds(1), retry: .none.onMaxAttempts(.fail)) {
+                await context.work(seconds: 30)
+                ledger.record("reserved")
+            }
+        }
+        _ = try TestCluster.running(code)
+        XCTAssertEqual(ledger.all, ["reserved", "released"])
+    }
+
     func test_aStepThatHasTimedOutIsUndoneAfterItsBodyHasEnded() throws {
         let code = saga { context, saga, ledger in
             try await saga.noted("charge", ledger, timeout: .seconds(1), retry: .none.onMaxAttempts(.fail)) {
                 await context.work(seconds: 30)
                 ledger.record("charged")
-                return 1
+                throw Outage()
             }
         }
         let (cluster, run) = try TestCluster.running(code, until: .seconds(20))
@@ -159,8 +182,11 @@ final class BoundStepTests: XCTestCase {
         cluster.cancel()
         cluster.run()
         let failure = #"step "undo charge" failed after 1 attempt: the card is closed"#
-        XCTAssertEqual(try cluster.outcome(run), "failed CompensationFailed: \(failure). The saga's error: cancelled")
+        let other = #"step "unlock" failed after 1 attempt: the lock is gone"#
+        XCTAssertEqual(
+            try cluster.outcome(run),
+            "failed CompensationFailed: \(failure). The saga's error: cancelled; a compensation has failed: \(other)")
         XCTAssertEqual(ledger.effects, ["undo reserve 1"])
-        XCTAssertEqual(lines.all, [failure, #"step "unlock" failed after 1 attempt: the lock is gone"#])
+        XCTAssertEqual(lines.all, [failure, other])
     }
 }

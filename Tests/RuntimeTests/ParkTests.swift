@@ -17,7 +17,9 @@ final class ParkTests: XCTestCase {
     }
 
     func testARunIsNotParkedOverASignalForAnAbandonedWait() throws {
-        try assertNotParked(over: .signal(request: .init(workflowExecution: execution, signalName: "word")))
+        let input = try JSON.encode("yes").list
+        try assertNotParked(
+            over: .signal(request: .init(workflowExecution: execution, signalName: "word", input: input)))
     }
 
     /// One turn applies the last wait of the run and the command, while another run needs the only slot.

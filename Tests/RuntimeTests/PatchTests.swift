@@ -117,15 +117,7 @@ final class PatchTests: XCTestCase {
             let cluster = TestCluster(nodeCount: 1, registry: registry(recorded))
             let id = try cluster.startRun("order")
             cluster.run(until: .seconds(seconds))
-            let run = try cluster.run(id)
-            let replay = RunReplay(
-                .init(workflowID: "w", type: "order", version: 1, input: run.input), as: id, records: run.records,
-                status: run.status, cancelIndex: 0, cancelReason: "", with: registry(code), on: cluster.loop,
-                cluster.clock)
-            var outcome: RunReplay.Outcome?
-            replay.start { outcome = $0 }
-            cluster.loop.run()
-            return try XCTUnwrap(outcome) == .same
+            return try cluster.verdict(on: id, with: registry(code)) == .same
         }
         for seconds: UInt64 in [15, 25] {
             XCTAssertTrue(try check(.old, with: .patched, at: seconds))

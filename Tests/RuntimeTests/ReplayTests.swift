@@ -243,7 +243,7 @@ final class ReplayTests: XCTestCase {
         cluster.run()
         XCTAssertEqual(
             try cluster.run(id).stalled,
-            "determinism violation at position 3: the history holds the timer \"sleep\", the code ends before it")
+            "determinism violation at position 1: the history holds the step \"s1\", the code ends before it")
     }
 
     func test_aRecordedValueThatDoesNotFitStallsTheRun() throws {

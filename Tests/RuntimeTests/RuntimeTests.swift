@@ -111,7 +111,8 @@ final class RuntimeTests: XCTestCase {
         let cluster = TestCluster(registry: registry)
         let run = try cluster.startRun("retry")
         cluster.run()
-        let key = StepKeys(try cluster.run(run))[0]
+        // Other systems store it, so no release may change it.
+        let key = "018bcfe5-6800-70f3-8e3a-5002a897b43a"
         XCTAssertEqual(try cluster.outcome(run), #"completed "\#(key)""#)
         XCTAssertEqual(ledger.all, ["\(key)-1-1", "\(key)-1-2", "\(key)-1-3"])
         XCTAssertEqual(cluster.clock.now, .milliseconds(300))
@@ -441,10 +442,16 @@ final class RuntimeTests: XCTestCase {
         let types = ["large step", "large result", "endless", "heavy"]
         let runs = try types.map { try cluster.startRun($0, id: $0) }
         cluster.run()
+        let pause = try XCTUnwrap(cluster.pausedSteps(runs[0]).first)
+        cluster.execute(
+            .answerStep(
+                execution: .init(workflowID: types[0]), activityID: pause.id, pauseID: pause.pause?.pauseID ?? 0,
+                answer: .fail))
+        cluster.run()
         XCTAssertEqual(
             try runs.map { try cluster.outcome($0) },
             [
-                "failed step \"large\" failed after 1 attempt: the result has 2002 bytes; at most 1000 are allowed",
+                "failed step \"large\" failed after 1 attempt: its result cannot be stored: the result has 2002 bytes; at most 1000 are allowed",
                 "failed the result has 2002 bytes; at most 1000 are allowed",
                 "failed the run has reached the limit of 20 checkpoints",
                 "failed 10400 bytes of a run's history; at most 10000 are allowed",

@@ -72,7 +72,7 @@ final class SampleTests: XCTestCase {
         cluster.crash(1)
         try cluster.changeOwner(run, to: 3)
         cluster.run()
-        let keys = StepKeys(try cluster.run(run))
+        let keys = try cluster.run(run).records.map { StepKeys(try cluster.run(run))[$0] }
         XCTAssertEqual(
             try cluster.outcome(run),
             #"completed {"orderID":"o1","payment":"payment-\#(keys[2])","reservation":"reservation-\#(keys[1])","#

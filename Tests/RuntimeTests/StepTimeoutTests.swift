@@ -31,19 +31,22 @@ final class StepTimeoutTests: XCTestCase {
         XCTAssertEqual(end, .seconds(36))
     }
 
-    func test_anAttemptThatTimedOutBeforeItGotAThreadNeverBegins() throws {
+    func test_anAttemptThatWasCancelledBeforeItGotAThreadNeverBegins() throws {
         let ledger = Ledger()
         var registry = WorkflowRegistry()
         registry.register("pay") { (context: WorkflowContext, _: Int?) async throws in
-            try await context.step("charge", timeout: .seconds(1), on: .threadPool) { ledger.record("charged") }
+            async let _: Void = context.step("charge", timeout: .seconds(1), on: .threadPool) {
+                ledger.record("charged")
+            }
+            try await context.sleep(for: .seconds(5))
         }
         let threads = TestLoop()
         let cluster = TestCluster(registry: registry, threads: threads)
         let run = try cluster.startRun("pay")
-        cluster.run()
-        XCTAssertEqual(try cluster.run(run).status, .failed)
+        cluster.run(until: .seconds(10))
         threads.run()
         cluster.run()
+        XCTAssertEqual(try cluster.run(run).status, .completed)
         XCTAssertEqual(ledger.all, [])
     }
 

@@ -79,6 +79,30 @@ final class PlanTests: XCTestCase {
         XCTAssertEqual(simulate(options).violation?.invariant, Rule.outagesPause.description)
     }
 
+    func testAResetTakesNoSignalsFromTheRunOfARepeatedReset() throws {
+        let plan = """
+            nodes 1 shards 2 archive false
+            1 0 distance 100
+            419 1266 updateWithStart c4 plain continue
+            533 1628 signal c4 current idle
+            578 1772 reset c4 newest last reapplying
+            680 2051 deleteRun c4 current temporal
+            1041 3146 reset c4 newest last reapplying
+            1076 3289 repeat 578 0
+            """
+        XCTAssertNil(try run(plan, seed: 920_100_363).violation)
+    }
+
+    func testAStalledSwiftRunIsResumedOnce() throws {
+        let plan = """
+            nodes 3 shards 1 archive false
+            1 0 startSwift a refuse stalling
+            2 2000 unpause a
+            3 3000 repeat 2 0
+            """
+        XCTAssertNil(try run(plan, seed: 1).violation)
+    }
+
     func testAnUpdateThatNamesItsRunFollowsAReset() throws {
         let plan = """
             nodes 1 shards 1 archive false

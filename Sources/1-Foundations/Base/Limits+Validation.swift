@@ -1,6 +1,8 @@
 /// Relations between limits that do not hold.
 public struct LimitViolation: Error, Sendable, CustomStringConvertible {
     public var description: String
+
+    package init(description: String) { self.description = description }
 }
 
 extension Limits {

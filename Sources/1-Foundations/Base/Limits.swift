@@ -132,6 +132,8 @@ public struct NodeLimits: Sendable {
     public var ownerFailureMilliseconds: UInt64 = 2_000
     /// How long a node whose loop is blocked by a step keeps its runs, by reporting that it is alive.
     public var blockedOwnerMilliseconds: UInt64 = 60_000
+    /// A Swift run that has blocked the loop for this long when its node ends is not executed again, until an operator resumes it.
+    public var blockingRunMilliseconds: UInt64 = 3_000
     /// Each time a run loses its owner in the same step, the leader waits this many times longer: the step may be the cause.
     public var repeatedOwnerFailureFactor: UInt64 = 15
     /// The longest wait that `repeatedOwnerFailureFactor` leads to.

@@ -3,7 +3,12 @@ import Glibc
 /// Last words: a text for standard error if the thread traps between `begin` and `end`. Optimized code traps without a word.
 package final class TrapNote {
     /// An overflow or a broken invariant raises SIGILL on x86-64 and SIGTRAP on arm64. The Swift runtime's own checks abort.
-    private static let signals = [SIGILL, SIGTRAP, SIGABRT]
+    /// An endless recursion raises SIGSEGV.
+    private static let signals = [SIGILL, SIGTRAP, SIGABRT, SIGSEGV, SIGBUS, SIGFPE]
+    private static let signalStackByteCount = 256 << 10
+
+    // Set once, before any code runs that it could blame.
+    nonisolated(unsafe) private static var witness: (@Sendable () -> Void)?
 
     private static let key: pthread_key_t = {
         var key = pthread_key_t()
@@ -15,7 +20,7 @@ package final class TrapNote {
     private static let formerActions: [sigaction] = signals.map { number in
         var (action, former) = (sigaction(), sigaction())
         action.__sigaction_handler.sa_sigaction = { number, info, _ in TrapNote.handle(number, info) }
-        action.sa_flags = SA_SIGINFO
+        action.sa_flags = SA_SIGINFO | SA_ONSTACK
         sigaction(number, &action, &former)
         return former
     }
@@ -32,7 +37,32 @@ package final class TrapNote {
     package func begin() { pthread_setspecific(Self.key, Unmanaged.passUnretained(self).toOpaque()) }
     package func end() { pthread_setspecific(Self.key, nil) }
 
+    /// Has `body` run in the signal handler of each thread that traps outside of any note. Call it once.
+    package static func install(witness body: @escaping @Sendable () -> Void) {
+        witness = body
+        _ = (key, formerActions)
+    }
+
+    /// Lets the handler run on this thread even after an overflow of its stack.
+    package static func withSignalStack(_ body: () -> Void) {
+        let memory = UnsafeMutableRawPointer.allocate(byteCount: signalStackByteCount, alignment: 16)
+        var own = stack_t(ss_sp: memory, ss_flags: 0, ss_size: signalStackByteCount)
+        var former = stack_t()
+        sigaltstack(&own, &former)
+        body()
+        sigaltstack(&former, nil)
+        memory.deallocate()
+    }
+
     private static func handle(_ number: Int32, _ info: UnsafeMutablePointer<siginfo_t>?) {
+        // sigaction(2), "The si_code field": a positive code comes from the kernel, and others have the sender's pid.
+        let isFault = (info?.pointee.si_code ?? 0) > 0
+        // Before the former actions return: with them, the trap of a second thread would end the process at once.
+        if pthread_getspecific(key) == nil, isFault || info?.pointee._sifields._kill.si_pid == getpid() {
+            alarm(5)
+            witness?()
+            alarm(0)
+        }
         for (signal, var former) in zip(signals, formerActions) { sigaction(signal, &former, nil) }
         if let note = pthread_getspecific(key) {
             // An abort inside the allocator would leave the text waiting for its lock forever.
@@ -41,7 +71,7 @@ package final class TrapNote {
             _ = bytes.withUnsafeBytes { write(STDERR_FILENO, $0.baseAddress, $0.count) }
             alarm(0)
         }
-        // An illegal instruction runs again after the return, so that the former action sees where it is.
-        if number != SIGILL || (info?.pointee.si_code ?? 0) <= 0 { raise(number) }
+        // A faulting instruction runs again after the return, so that the former action sees where it is.
+        if number == SIGTRAP || !isFault { raise(number) }
     }
 }

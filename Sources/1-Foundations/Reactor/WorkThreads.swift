@@ -103,7 +103,7 @@ private final class WorkThread: @unchecked Sendable {
             { this in
                 if let this {
                     let thread = Unmanaged<WorkThread>.fromOpaque(this).takeRetainedValue()
-                    thread.owner.serve(thread)
+                    TrapNote.withSignalStack { thread.owner.serve(thread) }
                 }
                 return nil
             }, this.toOpaque())

@@ -7,12 +7,17 @@ extension Cluster {
     /// Leaves in order: no new calls, leadership handed over, calls under way finished, all within `grace`.
     /// Nil: the configured grace. Where a shutdown is under way already, this waits for it.
     package func shutdown(grace: Nanoseconds? = nil) async {
+        let time = grace ?? .milliseconds(node.limits.node.shutdownGraceMilliseconds)
+        let deadline = node.clock.now + time
+        // The rest of the time is for the leadership and the calls.
+        await wait(until: deadline - min(time / 5, .seconds(1))) { [unowned self] in
+            node.phase != .running || services.allSatisfy { $0.finishWork() }
+        }
         guard node.phase == .running else {
             await wait(until: .max) { false }
             return await closeInTime()
         }
         node.phase = .draining
-        let deadline = node.clock.now + (grace ?? .milliseconds(node.limits.node.shutdownGraceMilliseconds))
         listener.close()
         for service in services { service.drain() }
         health.leave()

@@ -54,6 +54,7 @@ public final class ExecutionMachine {
     package var rewoundIndex: LogIndex = 0
     /// The last rewind whose attempts are marked, or that has lost nothing.
     var doubtedIndex: LogIndex = 0
+    package internal(set) var catalog = CodeCatalog()
     var stoppedMilliseconds: Int64 = 0
     public internal(set) var rules = Rules(level: 0)
     public internal(set) var resetPieces = ResetPieces()
@@ -302,7 +303,7 @@ public final class ExecutionMachine {
         run.state.expiresMilliseconds = shorter(
             run.state.chainExpiresMilliseconds, timeout == 0 ? 0 : run.state.firstTaskMilliseconds + timeout)
         run.state.limitsBox = scope.runLimits.map { .limits($0) }
-        if run.isSwiftWorkflow, rules.makesUniqueKeys { run.state.function?.hasUniqueKeys = true }
+        if run.isSwiftWorkflow { run.swift.takeRules(rules) }
         insert(run)
         return run
     }

@@ -51,6 +51,7 @@ extension WorkflowLimits {
         _ record: HistoryEvent, of run: WorkflowRun, stateByteCount: Int
     ) throws(CommandRejection) {
         try require(identifier: record.key, "key of the checkpoint")
+        try require(.identifierByteCount, record.call.id.utf8.count, max: max(256, identifierByteCountMax))
         try require(payload: record.value)
         try require(failure: record.failure)
         guard record.position < UInt32(clamping: checkpointCountPerRunMax) else {

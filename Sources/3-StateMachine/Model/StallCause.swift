@@ -3,6 +3,11 @@
 package enum StallCause: String, CaseIterable {
     case nonDeterminism = "determinism violation"
     case codec = "the codec"
+    case ambiguousCall = "an ambiguous call"
+    case value = "a value cannot be stored"
+    case endlessLoop = "an endless loop"
+    /// The run's code has trapped, or has blocked the loop. No new owner tries again, until an operator resumes the run.
+    case fatal = "the run has stopped a node"
 
     package init?(reason: String) {
         guard let cause = Self.allCases.first(where: { reason.hasPrefix($0.rawValue) }) else { return nil }

@@ -1,16 +1,21 @@
 import RaftoralBase
 
-/// The idempotency keys of the steps of one run. Other systems store them, so the key of a position must never change.
+/// The idempotency keys of the steps of one run. Other systems store them, so the key of a step must never change.
 package struct StepKeys: Hashable, Sendable {
     /// An earlier run whose keys a repair has kept, for the positions before `end`.
     package struct Origin: Hashable, Sendable {
         /// Its UUID, or its short id if it began below protocol level 8.
         package let name: String
         package let end: Int64
+        /// Where keys follow names, these count instead: those that a repair has renewed, or that an ordinary reset has kept.
+        package let keyNumbers: Set<UInt64>
+        package let keepsListed: Bool
 
-        package init(name: String, end: Int64) {
+        package init(name: String, end: Int64, keyNumbers: Set<UInt64> = [], keepsListed: Bool = false) {
             self.name = name
             self.end = end
+            self.keyNumbers = keyNumbers
+            self.keepsListed = keepsListed
         }
     }
 
@@ -29,15 +34,37 @@ package struct StepKeys: Hashable, Sendable {
         origins = run.keyOrigins
     }
 
-    /// The run's UUID with the position added to its last group. That is a UUID again, which some services demand, and its first
-    /// 23 characters find the run.
+    /// From 1, and small enough for the last group of a UUID.
+    package static func number(name: String, id: String?, occurrence: UInt32) -> UInt64 {
+        var hash = StableHash()
+        hash.add(name)
+        hash.add(id == nil ? 256 : 257)
+        hash.add(id ?? "")
+        return max(1, (hash.mixed &+ UInt64(occurrence)) & 0xFFFF_FFFF_FFFF)
+    }
+
+    package subscript(record: HistoryEvent) -> String { self[record.position, number: record.call.keyNumber] }
+
+    /// - Parameter number: 0 in a run whose keys follow positions.
+    package subscript(position: UInt32, number number: UInt64) -> String {
+        guard number != 0 else { return self[position] }
+        let keeping = origins.reversed().prefix { $0.keyNumbers.contains(number) == $0.keepsListed }
+        return key(of: keeping.last, adding: number - 1)
+    }
+
     package subscript(position: UInt32) -> String {
-        let name = origins.first { position < $0.end }?.name ?? uuid ?? run.description
+        key(of: origins.first { position < $0.end }, adding: UInt64(position))
+    }
+
+    /// The run's UUID with the number added to its last group. That is a UUID again, which some services demand, and its first
+    /// 23 characters find the run.
+    private func key(of origin: Origin?, adding number: UInt64) -> String {
+        let name = origin?.name ?? uuid ?? run.description
         guard name.utf8.count == Self.uuidLength, let tail = UInt64(name.suffix(Self.tailDigitCount), radix: 16) else {
-            return "\(name)-\(position)"
+            return "\(name)-\(number)"
         }
         // The highest bit keeps leading zeros in the text.
-        let digits = String((tail + UInt64(position) + 1) | 1 << 63, radix: 16)
+        let digits = String((tail &+ number &+ 1) | 1 << 63, radix: 16)
         return "\(name.dropLast(Self.tailDigitCount))\(digits.suffix(Self.tailDigitCount))"
     }
 }

@@ -1,5 +1,10 @@
 /// What the owner of a run knows of a step that has used up its attempts and has paused.
 package struct StepPause: Equatable, Sendable {
+    /// The type of the error of a step that has returned a value which the cluster cannot keep.
+    package static let unstorableType = "UnstorableResult"
+    /// The type of the error of a single attempt whose node was lost.
+    package static let interruptedType = "Aborted"
+
     package let name: String
     /// The attempts that it has made, across all its pauses.
     package let attemptCount: UInt32
@@ -9,6 +14,7 @@ package struct StepPause: Equatable, Sendable {
     package let deadlineMilliseconds: Int64
     /// An operator has given it its attempts again.
     package let isRetried: Bool
+    package var errorType = ""
 
     package init(name: String, attemptCount: UInt32, failure: String, deadlineMilliseconds: Int64, isRetried: Bool) {
         self.name = name

@@ -75,6 +75,9 @@ public struct HistoryEvent: Equatable, Sendable {
     package var isFinal = false
     /// The idempotency key of the step that this compensation is bound to. Empty: it is no such compensation.
     package var undoneKey = ""
+    package var call = CallMarks()
+    /// Of a wait: when it began.
+    package var begunMilliseconds: Int64
 
     public init(
         position: UInt32, kind: HistoryEventKind, key: String, value: Payload?, failure: String, attempt: UInt32,
@@ -91,10 +94,16 @@ public struct HistoryEvent: Equatable, Sendable {
         self.timeMilliseconds = timeMilliseconds
         self.fireAtMilliseconds = fireAtMilliseconds
         self.isPending = isPending
+        begunMilliseconds = timeMilliseconds
     }
 
+    /// Of a timer; 0 for all else.
+    package var durationMilliseconds: Int64 { kind == .timer ? fireAtMilliseconds &- begunMilliseconds : 0 }
+
     /// What it counts for in the limits: its bytes, and an allowance for what is around them.
-    package var byteCount: Int { 96 + key.utf8.count + (value?.byteCount ?? 0) + failure.utf8.count }
+    package var byteCount: Int {
+        96 + key.utf8.count + call.id.utf8.count + (value?.byteCount ?? 0) + failure.utf8.count
+    }
 }
 
 extension Payload {
@@ -142,7 +151,13 @@ public final class WorkflowRun {
     package var uuid = ""
     /// False for a run that began below protocol level 8.
     package var hasUniqueKeys = false
-    /// Empty unless a repair has made the run.
+    /// False for a run that began below protocol level 10, whose calls and keys follow positions.
+    package var namesCalls = false
+    /// No owner up to this one has executed the run.
+    package var unexecutedEpoch: Epoch = 0
+    /// By position.
+    package var openSteps: [UInt32: OpenStep] = [:]
+    /// Empty unless a repair or a reset has made the run.
     package var keyOrigins: [StepKeys.Origin] = []
     /// False for one whose time to begin has not come.
     package var isDue = true
@@ -197,7 +212,7 @@ public final class WorkflowRun {
     /// What is recorded at the place of `record`; nil when nothing is.
     package func known(_ record: HistoryEvent) throws(CommandRejection) -> HistoryEvent? {
         guard let known = self.record(at: record.position) else { return nil }
-        guard known.kind == record.kind, known.key.isExactly(record.key) else {
+        guard known.kind == record.kind, known.key.isExactly(record.key), known.call.id.isExactly(record.call.id) else {
             throw .positionConflict(position: known.position, recordedKind: known.kind, recordedKey: known.key)
         }
         return known
@@ -223,6 +238,9 @@ public final class WorkflowRun {
 extension WorkflowRun {
     /// The variable by which a function reports its progress.
     package static let progressKey = "progress"
+
+    /// Its history may continue behind a step that has no outcome any more.
+    package var isRepaired: Bool { keyOrigins.contains { !$0.keepsListed } }
 
     /// The name of a signal or an update that the function waits for.
     package var awaitedMessage: String? { inbox.firstAwaitedName }

@@ -92,6 +92,8 @@ public final class Node {
         logger: RaftoralLogger,
         report: @escaping (StartEvent) -> Void, coldStores: [any ObjectStore] = [], wire: @escaping (Cluster) -> Void
     ) async throws(NodeError) -> Node {
+        // A new case of `NodeError` would break the switches of released programs.
+        if let conflict = registry.conflict { throw .invalidLimits(LimitViolation(description: conflict)) }
         let registry = registry.logging(to: logger)
         var first: Node?
         // The cluster keeps the closure below.

@@ -69,7 +69,7 @@ extension WorkflowSaga {
         on executor: StepExecutor? = nil, _ body: @escaping @Sendable (StepToken) async throws -> Output,
         undo: @escaping @Sendable (BoundStep<Output>, StepToken) async throws -> Void
     ) async throws -> Output {
-        try await bind(name, timeout, retry, undoRetry, executor, { try JSON.encode(try await body($0)) }, undo)
+        try await bind(name, nil, timeout, retry, undoRetry, executor, context.encoding(body), undo)
     }
 
     /// As `step(_:timeout:retry:undoRetry:on:_:undo:)`, for bodies without a result.
@@ -79,55 +79,34 @@ extension WorkflowSaga {
         on executor: StepExecutor? = nil, _ body: @escaping @Sendable (StepToken) async throws -> Void,
         undo: @escaping @Sendable (BoundStep<Void>, StepToken) async throws -> Void
     ) async throws {
-        let _: Nothing = try await bind(name, timeout, retry, undoRetry, executor, Self.withNullResult(body)) {
-            step, token in
-            try await undo(BoundStep(key: step.key, result: step.result.map { _ in () }), token)
-        }
+        _ = try await bind(
+            name, nil, timeout, retry, undoRetry, executor, withNullResult(body), Self.withoutResult(undo))
     }
 
-    private static func withNullResult(_ body: @escaping @Sendable (StepToken) async throws -> Void)
-        -> @Sendable (StepToken) async throws -> Payload
+    static func withoutResult(_ undo: @escaping @Sendable (BoundStep<Void>, StepToken) async throws -> Void)
+        -> @Sendable (BoundStep<Nothing>, StepToken) async throws -> Void
     {
-        {
-            try await body($0)
-            return .null
-        }
+        { step, token in try await undo(BoundStep(key: step.key, result: step.result.map { _ in () }), token) }
     }
 
-    private func bind<Output: Codable & Sendable>(
-        _ name: String, _ timeout: Duration?, _ retry: RetryPolicy, _ undoRetry: RetryPolicy?,
-        _ executor: StepExecutor?, _ body: @escaping @Sendable (StepToken) async throws -> Payload,
+    func bind<Output: Codable & Sendable>(
+        _ name: String, _ id: String?, _ timeout: Duration?, _ retry: RetryPolicy, _ undoRetry: RetryPolicy?,
+        _ executor: StepExecutor?, _ body: @escaping StepBody,
         _ undo: @escaping @Sendable (BoundStep<Output>, StepToken) async throws -> Void
     ) async throws -> Output {
         let result = Guarded<Output?>(nil)
-        let output: Output = try await context.boundStep(name, timeout, retry, executor, body) { [self] key in
+        let output: Output = try await context.step(.step(name, id: id), timeout, retry, executor, body) { [self] key in
+            let undoID = id ?? context.execution.value.placeInBranch
             register(
-                Compensation { [context] in
-                    let step = BoundStep(key: key, result: result.exchange(nil))
-                    let _: Nothing = try await context.boundStep(
-                        "undo \(name)", timeout, undoRetry ?? Self.undoRetry, executor,
-                        Self.withNullResult { try await undo(step, $0) }, undoneKey: key, bind: nil)
-                })
+                .bound(
+                    Compensation { [context] in
+                        let step = BoundStep(key: key, result: result.exchange(nil))
+                        let _: Nothing = try await context.step(
+                            .compensation("undo \(name)", id: undoID), timeout, undoRetry ?? Self.undoRetry, executor,
+                            withNullResult { try await undo(step, $0) }, undoneKey: key)
+                    }))
         }
         result.exchange(output)
         return output
-    }
-}
-
-extension WorkflowContext {
-    /// Runs a bound step or its compensation.
-    @concurrent
-    fileprivate func boundStep<Output: Codable & Sendable>(
-        _ name: String, _ timeout: Duration?, _ retry: RetryPolicy, _ executor: StepExecutor?,
-        _ body: @escaping @Sendable (StepToken) async throws -> Payload, undoneKey: String = "",
-        bind: (@Sendable (String) -> Void)?
-    ) async throws -> Output {
-        let target = executor ?? bodyExecutor
-        return try await recorded(.step, name, bind: bind, undoneKey: undoneKey) { execution, position in
-            try await execution.attempts(of: name, retry, at: position, isBound: true) { token in
-                guard let timeout else { return try await execution.performTraced(body, token, of: name, on: target) }
-                return try await execution.perform(body, token, of: name, on: target, within: timeout, awaitsBody: true)
-            }
-        }
     }
 }

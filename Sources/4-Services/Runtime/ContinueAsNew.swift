@@ -1,3 +1,5 @@
+import RaftoralBase
+
 // Workflows that outlast the limits of one run.
 extension WorkflowContext {
     // Replays depend on these two, so no release may change them. They keep a run below its limits of signals and updates, too.
@@ -6,9 +8,9 @@ extension WorkflowContext {
 
     /// True once the run has 2,000 checkpoints or has received 4 MiB of values. A replay gets the same answers.
     public var shouldContinueAsNew: Bool {
-        guard !StepScope.isInside, isInsideRun, isOnLoop else { return false }
-        return execution.value.nextPosition >= Self.suggestedCheckpointCount
-            || execution.value.deliveredByteCount >= Self.suggestedByteCount
+        guard let execution = ownExecution else { return false }
+        return execution.calls.count >= Self.suggestedCheckpointCount
+            || execution.deliveredByteCount >= Self.suggestedByteCount
     }
 
     /// As `TypedWorkflowContext.continueAsNew(_:)`, for workflows that are functions.
@@ -18,7 +20,12 @@ extension WorkflowContext {
     }
 
     fileprivate func continueAsNew(_ type: String, version: UInt32, _ input: some Encodable) throws -> Never {
-        try enter(.step, "continue as new").continueAsNew(type, version: version, try JSON.encode(input))
+        let execution = try enter(.step("continue as new"))
+        var payload: Payload?
+        if values.isStrict, let input = input as? any Codable {
+            payload = try stored(input, as: "the next run's input")
+        }
+        execution.continueAsNew(type, version: version, try payload ?? JSON.encode(input))
         throw CancellationError()
     }
 }

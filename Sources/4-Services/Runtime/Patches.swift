@@ -25,7 +25,7 @@ extension WorkflowContext {
     // Synchronous: a suspension could change the order in which parallel tasks take their positions.
     private func isPatched(_ patch: Patch) throws -> Bool {
         guard isOnLoop || StepScope.isInside else { throw WorkflowMisuse.outsideOfRun }
-        return try enter(.sideEffect, patch.id).isPatched(patch)
+        return try enter(Call(.sideEffect, patch.id)).isPatched(patch)
     }
 }
 
@@ -68,37 +68,27 @@ struct Patches {
 extension RunExecution {
     fileprivate func isPatched(_ patch: Patch) throws -> Bool {
         let name = UTF8Key(patch.id)
-        if patches.answers[name] == nil { skipDeprecatedPatches() }
         if let answer = patches.answers[name] { return answer }
-        if run.record(at: nextPosition)?.patch?.id.isExactly(patch.id) == true {
-            nextPosition += 1
-        } else if isRecorded(nextPosition) || isReplaying || executedIndex.map({ deliveredIndex <= $0 }) == true {
-            // In the last case the old code may have begun a step here. The step has to keep its position, which is its token.
-            patches.answers[name] = false
-            return false
-        } else {
-            let position = try claim(.sideEffect, patch.key)
-            let marker = Command.Checkpoint(
-                run: id, epoch: epoch, position: position, kind: .sideEffect, key: patch.key, value: .null)
-            patches.held.append((.checkpoint(marker), position, isMarker: true))
-            proposeHeld()
-        }
-        patches.answers[name] = true
+        let isRecorded = calls.claimRecorded(patch)
+        // In the last case the old code may have begun a step here, which has to run again with its key.
+        let isOld = !isRecorded && (isCheck || calls.isReplaying || mayHaveReceived(deliveredIndex))
+        patches.answers[name] = !isOld
+        if isRecorded || isOld { return isRecorded }
+        let claim = calls.claimNew(patch)
+        try requireRoom(for: claim, .sideEffect)
+        let marker = Command.Checkpoint(
+            run: id, epoch: epoch, position: claim.position, kind: .sideEffect, key: claim.key, value: .null,
+            call: claim.marks)
+        patches.held.append((.checkpoint(marker), claim.position, isMarker: true))
+        proposeHeld()
         return true
     }
 
-    func skipDeprecatedPatches() {
-        while let patch = run.record(at: nextPosition)?.patch, patch.isDeprecated {
-            patches.answers[UTF8Key(patch.id)] = true
-            nextPosition += 1
-        }
-    }
-
-    func waitForMarkers() async throws {
+    func waitForMarkers(outlastsTask: Bool) async throws {
         while unrecordedMarker != nil {
             let wait = makeDelayID()
             patches.heldSteps.append(wait)
-            try await delay(.seconds(3_600), as: wait)
+            try await waitForChange(as: wait, outlastsTask: outlastsTask)
         }
     }
 
@@ -106,7 +96,7 @@ extension RunExecution {
         unrecordedMarker = nil
         proposeHeld()
         guard unrecordedMarker == nil else { return }
-        for wait in patches.heldSteps { endDelay(wait) }
+        for wait in patches.heldSteps { wake(wait) }
         patches.heldSteps = []
     }
 

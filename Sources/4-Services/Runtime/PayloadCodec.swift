@@ -30,7 +30,7 @@ extension RunExecution {
     /// Nil: the run stalls.
     func decoded(_ stored: Payload, of owner: @autoclosure () -> String) -> Payload? {
         do { return try codec?.plain(stored) ?? stored } catch {
-            stall(.codec, " cannot decode \(owner()): \(describe(error))")
+            stall(Stall(cause: .codec, rest: " cannot decode \(owner()): \(describe(error))"))
             return nil
         }
     }
@@ -56,7 +56,7 @@ extension RunExecution {
                 return command
             }
         } catch {
-            stall(.codec, " cannot encode a value: \(describe(error))")
+            stall(Stall(cause: .codec, rest: " cannot encode a value: \(describe(error))"))
             return nil
         }
     }

@@ -11,6 +11,7 @@ extension RunExecution {
 
     /// Proposes until something is recorded at `position`, by this command or another, or the run is lost.
     func propose(_ plain: Command, at position: UInt32) {
+        if calls.gate?.keeps(plain, at: position) == true { return }
         if codec == nil, unrecordedMarker == nil { return propose(encoded: plain, at: position) }
         guard let command = encoded(plain) else { return }
         guard unrecordedMarker == nil else { return patches.held.append((command, position, isMarker: false)) }
@@ -33,7 +34,10 @@ extension RunExecution {
     func propose(
         _ command: Command, failures: Int = 0, _ settle: @escaping (RunExecution, CommandResult) -> Verdict
     ) {
+        let workCount = if case .checkpoint = command { 1 } else { 0 }
+        unfinishedWorkCount += workCount
         runtime.propose(command) { [self] outcome in
+            unfinishedWorkCount -= workCount
             guard state != .stopped else { return }
             if case .applied(let result) = outcome, settle(self, result) == .settled { return }
             retry(after: runtime.proposalBackoff(failures: failures)) { execution in
@@ -101,7 +105,7 @@ extension RunExecution {
                 return .settled
             }
             if case .positionConflict = refusal {
-                stall(.nonDeterminism, ": \(refusal)")
+                stall(Stall(cause: .nonDeterminism, rest: ": \(refusal)"))
             } else {
                 fail("\(refusal)")
             }

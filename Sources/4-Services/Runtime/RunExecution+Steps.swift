@@ -2,157 +2,172 @@ import RaftoralBase
 import RaftoralMessages
 import RaftoralModel
 
-// The attempts of a step, and its pause when they are used up. The engine decides whether the step pauses, because only it knows
-// the namespace's choice. The code sees nothing of a pause: it gets the step's record, in the order of the log.
+/// One series of attempts of a step: from its call, or from the retry that has ended a pause.
+private struct AttemptSeries {
+    var claim: Claim
+    let retry: RetryPolicy
+    let isStep: Bool
+    let isBound: Bool
+    /// Nil: the namespace chooses.
+    let choice: OnMaxAttempts?
+    /// The attempts before the last pause.
+    let formerCount: UInt32
+    let durationMax: Nanoseconds?
+    var beginning: Nanoseconds
+    var token: StepToken
+    /// It is a single attempt that pauses, so no new owner may repeat it.
+    var runsOnce = false
+
+    var count: UInt32 { token.attempt - formerCount }
+
+    func remaining(at now: Nanoseconds) -> Nanoseconds? { durationMax.map { $0 - min($0, now - beginning) } }
+
+    /// The step may have acted, and its result is lost. It pauses as a single attempt does, which no job retries without consent.
+    func inDoubt(_ errorType: String, _ failure: String) -> StepOutcome {
+        StepOutcome(
+            failure: failure, attempt: token.attempt,
+            exhaustion: StepExhaustion(
+                onMaxAttempts: OnMaxAttempts.pause.rawValue, formerAttemptCount: formerCount, errorType: errorType,
+                isSingleAttempt: true))
+    }
+}
+
+// The attempts of a step.
 extension RunExecution {
-    typealias Outcome = WorkflowContext.Outcome
-
-    /// What is undone is not cancelled.
-    var isCallerCancelled: Bool { isCancelled && !WorkflowSaga.isUndoing }
-
-    func choice(_ retry: RetryPolicy) -> OnMaxAttempts? { retry.choice ?? definition.onMaxAttempts }
-
-    func isPaused(at position: UInt32) -> Bool { run.pauses[position]?.isRetried == false }
-
-    // MARK: - Outcomes
-
-    /// Returns when the position has a record, or one is being proposed.
-    func proposeOutcome(
-        _ kind: CheckpointKind, _ key: String, at position: UInt32, isBound: Bool, undoneKey: String,
-        _ produce: (RunExecution, UInt32) async throws -> Outcome
-    ) async throws {
-        func submit(_ outcome: Outcome) {
-            let checkpoint = Command.Checkpoint(
-                run: id, epoch: epoch, position: position, kind: kind, key: key, value: outcome.value,
-                failure: outcome.failure, attempt: outcome.attempt,
-                begunCount: outcome.failure.isEmpty ? 0 : nextPosition, exhaustion: outcome.exhaustion,
-                isFinal: outcome.isFinal, undoneKey: undoneKey)
-            propose(.checkpoint(checkpoint), at: position)
-        }
-        var last = run.pauses[position].map { Outcome(failure: $0.failure, attempt: $0.attemptCount) }
-        while true {
-            if let last, try await !waitForRetry(at: position, after: last.attempt) {
-                return isRecorded(position) ? () : submit(last)
-            }
-            // Without a record, a saga could not rely on the step's end, and a replay would find its pause again.
-            let outlastsTask = isBound || last != nil
-            var outcome = Outcome(failure: "its task was cancelled", attempt: last?.attempt ?? 1)
-            if !(outlastsTask && Task.isCancelled) {
-                do { outcome = try await produce(self, position) } catch {
-                    guard outlastsTask, error is CancellationError else { throw error }
-                }
-            }
-            guard isRunning, outlastsTask || !Task.isCancelled else { throw CancellationError() }
-            submit(outcome)
-            guard outcome.exhaustion != nil else { return }
-            last = Outcome(failure: outcome.failure, attempt: outcome.attempt)
-        }
-    }
-
-    /// False: the step has a record, or a cancellation has ended its pause.
-    private func waitForRetry(at position: UInt32, after attempt: UInt32) async throws -> Bool {
-        openWaits.insert(position)
-        defer { openWaits.remove(position) }
-        while isRunning {
-            if isRecorded(position) || Task.isCancelled || isCallerCancelled { return false }
-            if let pause = run.pauses[position], pause.isRetried, pause.attemptCount >= attempt {
-                return pause.deadlineMilliseconds == 0 || runtime.clock.wallMilliseconds < pause.deadlineMilliseconds
-            }
-            // The next round sees why the wait has ended.
-            try? await waitForChange(at: position)
-        }
-        throw CancellationError()
-    }
-
-    // MARK: - Changed code
-
-    func requireSamePause(_ kind: HistoryEventKind, _ key: String, at position: UInt32) throws {
-        guard let pause = run.pauses[position], kind != .step || !pause.name.isExactly(key) else { return }
-        stall(
-            .nonDeterminism,
-            " at position \(position): the step \"\(pause.name)\" has paused there, the code asks for the \(kind) \"\(key)\""
-        )
-        throw CancellationError()
-    }
-
-    func requireNoMissedPause() {
-        guard let position = run.pauses.keys.max(), position >= nextPosition, let pause = run.pauses[position] else {
-            return
-        }
-        stall(
-            .nonDeterminism,
-            " at position \(position): the step \"\(pause.name)\" has paused there, the code ends before it")
-    }
-
-    // MARK: - Attempts
-
     /// - Parameters:
     ///   - isStep: false for a value that is computed once, and never pauses.
     ///   - isBound: the step has a compensation, or is that compensation.
     func attempts(
-        of name: String, _ retry: RetryPolicy, at position: UInt32, isStep: Bool = true, isBound: Bool = false,
-        _ perform: (StepToken) async throws -> Payload
-    ) async throws -> Outcome {
-        let formerCount = run.pauses[position]?.attemptCount ?? 0
-        let durationMax = durationMax(of: retry, at: position)
-        var token = StepToken(keys: StepKeys(run), position: position, epoch: epoch, attempt: formerCount + 1)
-        var beginning = runtime.clock.now
+        of claim: Claim, _ retry: RetryPolicy, isStep: Bool = true, isBound: Bool = false,
+        _ perform: StepBody
+    ) async throws -> StepOutcome {
+        var series = makeSeries(of: claim, retry, isStep: isStep, isBound: isBound)
+        if series.runsOnce, run.openSteps[claim.position]?.attempt == series.token.attempt {
+            reached("a single attempt of a Swift step has lost its node")
+            return series.inDoubt(StepPause.interruptedType, "its node was lost or stopped during its single attempt")
+        }
         var postponedCount: UInt32 = 0
         var lastError: (any Error)?
         openBodyCount += 1
         var isReported = false
         defer {
             openBodyCount -= 1
-            if isReported, Task.isCancelled, isRunning { report(nil, at: position) }
+            if isReported, Task.isCancelled, isRunning { report(nil, at: claim.position) }
         }
         while true {
             do {
-                let value = try await perform(token)
-                let byteCountMax = limits.payloadByteCountMax
-                if value.data.count <= byteCountMax { return Outcome(value: value, attempt: token.attempt) }
-                return Outcome(failure: tooLarge("result", value.data.count, byteCountMax), attempt: token.attempt)
+                let value = try await attempt(series, perform)
+                if value.data.count <= limits.payloadByteCountMax {
+                    return StepOutcome(value: value, attempt: series.token.attempt)
+                }
+                let excess = tooLarge("result", value.data.count, limits.payloadByteCountMax)
+                if claim.marks != nil, isStep || calls.isStrict { throw UnstorableValue(excess) }
+                return StepOutcome(failure: excess, attempt: series.token.attempt)
             } catch is AttemptPostponed {
                 postponedCount += 1
-                try await delay(AttemptPostponed.pace.backoff(after: postponedCount))
-                if lastError == nil { beginning = runtime.clock.now }
-                if let lastError, runtime.clock.now - beginning >= durationMax ?? .max {
-                    return Outcome(failure: runtime.bounded(describe(lastError)), attempt: token.attempt - 1)
+                let pause = AttemptPostponed.pace.backoff(after: postponedCount)
+                try await delay(pause, as: makeDelayID(), outlastsTask: series.claim.mayHaveBegun)
+                if lastError == nil { series.beginning = runtime.clock.now }
+                if let lastError, series.remaining(at: runtime.clock.now) == 0 {
+                    return StepOutcome(failure: runtime.bounded(describe(lastError)), attempt: series.token.attempt - 1)
                 }
             } catch {
                 lastError = error
-                guard isRunning, !Task.isCancelled else { throw CancellationError() }
-                // A compensation has no answers to give. One that is not bound has to succeed.
-                let typed = WorkflowSaga.isUndoing && !isBound ? nil : typed(error)
-                var outcome = Outcome(
-                    value: WorkflowSaga.isUndoing ? nil : typed, failure: runtime.bounded(describe(error)),
-                    attempt: token.attempt)
-                outcome.isFinal = typed != nil || error.isFinal
-                if outcome.isFinal || error is WorkflowFailure || error is WorkflowMisuse || isCallerCancelled {
-                    return outcome
-                }
-                let count = token.attempt - formerCount
-                let remaining = durationMax.map { $0 - min($0, runtime.clock.now - beginning) }
-                if count >= retry.attemptCountMax {
-                    guard isStep, remaining != 0 else { return outcome }
-                    outcome.exhaustion = exhaustion(by: error, retry, isBound, formerCount, remaining)
-                    return outcome
-                }
-                let backoff = retry.backoff(after: count)
-                if let remaining, backoff >= remaining { return outcome }
+                if let outcome = try outcome(of: series, after: error) { return outcome }
                 // Each report is an entry of the log, so they become rare.
-                if count >= 2, count.nonzeroBitCount == 1 {
+                if series.count >= 2, series.count.nonzeroBitCount == 1 {
                     let trouble = RunTrouble(
-                        step: name.isEmpty ? "step" : name, failureCount: token.attempt,
+                        step: claim.key.isEmpty ? "step" : claim.key, failureCount: series.token.attempt,
                         errorType: "\(type(of: error))", message: describe(error))
-                    report(trouble, at: position)
+                    report(trouble, at: claim.position)
                     isReported = true
                 }
                 openBodyCount -= 1
                 defer { openBodyCount += 1 }
-                try await delay(backoff)
-                token.attempt += 1
+                try await delay(retry.backoff(after: series.count))
+                series.token.attempt += 1
+                series.claim.mayHaveBegun = false
             }
         }
+    }
+
+    private func makeSeries(of claim: Claim, _ retry: RetryPolicy, isStep: Bool, isBound: Bool) -> AttemptSeries {
+        let formerCount = run.pauses[claim.position]?.attemptCount ?? 0
+        var series = AttemptSeries(
+            claim: claim, retry: retry, isStep: isStep, isBound: isBound,
+            choice: choice(retry) ?? (isBound ? .pause : nil),
+            formerCount: formerCount, durationMax: durationMax(of: retry, at: claim.position),
+            beginning: runtime.clock.now,
+            token: StepToken(
+                keys: StepKeys(run), keyNumber: claim.marks?.keyNumber ?? 0, position: claim.position, epoch: epoch,
+                attempt: formerCount + 1))
+        guard isStep, claim.marks != nil else {
+            series.claim.mayHaveBegun = false
+            series.claim.needsAnnouncement = false
+            return series
+        }
+        lastStep = (claim.position, series.token.keyNumber)
+        series.runsOnce = retry.attemptCountMax <= 1 && (series.choice ?? runtime.choiceOfNamespace(id)) == .pause
+        if series.runsOnce {
+            series.claim.marks?.traits.insert(.runsOnce)
+            // Its announcement tells.
+            if formerCount == 0 { series.claim.mayHaveBegun = false }
+        }
+        return series
+    }
+
+    private func attempt(_ series: AttemptSeries, _ perform: StepBody) async throws
+        -> Payload
+    {
+        let (claim, token) = (series.claim, series.token)
+        unfinishedWorkCount += 1
+        defer { unfinishedWorkCount -= 1 }
+        if series.runsOnce || claim.needsAnnouncement && run.openSteps[claim.position] == nil {
+            guard admitsAttempt else { throw AttemptPostponed() }
+            if !claim.mayHaveBegun { try Task.checkCancellation() }
+            try await announce(claim, attempt: token.attempt)
+            if !claim.mayHaveBegun { try Task.checkCancellation() }
+        }
+        // The code registers a compensation when the step has returned, so an interrupted body would never be undone.
+        let precedesUndo = hasSagas && calls.isStrict && series.isStep && !series.isBound && WorkflowSaga.current != nil
+        do {
+            guard branches.hasForked, claim.mayHaveBegun || precedesUndo else { return try await perform(token) }
+            return try await shielded(perform, token)
+        } catch let error as AttemptPostponed where series.runsOnce {
+            try await announce(claim, attempt: 0)
+            throw error
+        }
+    }
+
+    /// Returns nil if the step has another attempt.
+    private func outcome(of series: AttemptSeries, after error: any Error) throws -> StepOutcome? {
+        guard isRunning else { throw CancellationError() }
+        if let unstorable = error as? UnstorableValue ?? flaw(of: error) {
+            guard series.isStep else { throw stall(unstorable, of: "the value of \"\(series.claim.key)\"") }
+            return series.inDoubt(
+                StepPause.unstorableType, runtime.bounded("its result cannot be stored: \(unstorable)"))
+        }
+        guard !Task.isCancelled else { throw CancellationError() }
+        // A compensation has no answers to give. One that is not bound has to succeed.
+        let typed = WorkflowSaga.isUndoing && !series.isBound ? nil : typed(error)
+        var outcome = StepOutcome(
+            value: WorkflowSaga.isUndoing || self.error(in: typed) == nil ? nil : typed,
+            failure: runtime.bounded(describe(error)), attempt: series.token.attempt)
+        outcome.isFinal = typed != nil || error.isFinal
+        if outcome.isFinal || error is WorkflowFailure || error is WorkflowMisuse || isCallerCancelled {
+            return outcome
+        }
+        let remaining = series.remaining(at: runtime.clock.now)
+        guard series.count >= series.retry.attemptCountMax else {
+            return remaining.map { series.retry.backoff(after: series.count) >= $0 } == true ? outcome : nil
+        }
+        guard series.isStep, remaining != 0 else { return outcome }
+        outcome.exhaustion = StepExhaustion(
+            onMaxAttempts: series.choice?.rawValue ?? "", formerAttemptCount: series.formerCount,
+            errorType: runtime.bounded("\(type(of: error))"), isTimeout: error is StepTimedOut,
+            isSingleAttempt: series.retry.attemptCountMax <= 1,
+            remainingMilliseconds: remaining.map { max(1, $0 / 1_000_000) } ?? 0)
+        return outcome
     }
 
     /// From now on. A step that has paused keeps the deadline of its first attempt.
@@ -161,15 +176,5 @@ extension RunExecution {
             return retry.durationMax?.nanoseconds
         }
         return Duration.milliseconds(deadline - runtime.clock.wallMilliseconds).nanoseconds
-    }
-
-    private func exhaustion(
-        by error: any Error, _ retry: RetryPolicy, _ isBound: Bool, _ formerCount: UInt32, _ remaining: Nanoseconds?
-    ) -> StepExhaustion {
-        StepExhaustion(
-            onMaxAttempts: (choice(retry) ?? (isBound ? .pause : nil))?.rawValue ?? "", formerAttemptCount: formerCount,
-            errorType: runtime.bounded("\(type(of: error))"), isTimeout: error is StepTimedOut,
-            isSingleAttempt: retry.attemptCountMax <= 1,
-            remainingMilliseconds: remaining.map { max(1, $0 / 1_000_000) } ?? 0)
     }
 }

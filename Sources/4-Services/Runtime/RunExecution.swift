@@ -29,7 +29,7 @@ extension WaitID {
 
 /// One node's execution of a run in one epoch: the user's function, replayed against the recorded history.
 ///
-/// Positions are claimed in the order of the calls. What is recorded is delivered to the function one record at a time, in
+/// `RunCalls` gives each call its position. What is recorded is delivered to the function one record at a time, in
 /// the order of the log, and each only when the function has come to rest after the one before: so the function
 /// takes the same way whenever and wherever it is executed, parallel steps included.
 final class RunExecution {
@@ -51,10 +51,9 @@ final class RunExecution {
     }
 
     private enum Wait {
-        case record(RunContinuation<HistoryEvent>)
-        case delay(RunContinuation<Void>, any ScheduledTimer)
-        /// For the record of a step that may be paused, or for its retry.
-        case answer(RunContinuation<Void>)
+        case record(RunContinuation<HistoryEvent>, outlastsTask: Bool)
+        /// For `wake`, or for the timer. The code sees nothing of it.
+        case change(RunContinuation<Void>, (any ScheduledTimer)?, outlastsTask: Bool)
     }
 
     let run: WorkflowRun
@@ -66,9 +65,12 @@ final class RunExecution {
     let limits: WorkflowLimits
     private(set) var state = State.running
     private var task: Task<Void, Never>?
-    var nextPosition: UInt32 = 0
-    /// Behind the last record or pause at the start: an earlier execution has come so far.
-    private let replayEnd: UInt32
+    private var hasTask = true
+    let branches = Branches()
+    let calls: RunCalls
+    var refusedCallCount = 0
+    /// End when the code has come to rest.
+    var gapWaits: [WaitID] = []
     /// Below `firstDelayID`: the position whose record is waited for.
     private var waits: [WaitID: Wait] = [:]
     private var nextDelayID = RunExecution.firstDelayID
@@ -79,6 +81,13 @@ final class RunExecution {
 
     /// Bodies of steps that have begun and not ended.
     var openBodyCount = 0
+    /// Attempts, and checkpoints on their way. A graceful stop waits for them.
+    var unfinishedWorkCount = 0
+    /// The one that has begun last.
+    var lastStep: (position: UInt32, keyNumber: UInt64)?
+    var hasSagas = false
+    /// Compensations that have failed for good, and of which no error has told.
+    var failedCompensations: [StepFailed] = []
     /// Waits of its steps for the ends of other runs.
     private var runWaitCount = 0
     /// Calls that wait for what the cluster brings: a time, a signal, the end of what others do.
@@ -115,8 +124,9 @@ final class RunExecution {
         limits = runtime.limits
         id = run.id
         epoch = run.epoch
-        replayEnd = run.pauses.keys.reduce(run.records.last.map { $0.position + 1 } ?? 0) { max($0, $1 + 1) }
+        calls = RunCalls(run, branches, choosesStrictness: definition.isStrict)
         executor = RunExecutor(run, scheduler: runtime.scheduler)
+        calls.readHistory(for: self)
     }
 
     func start() {
@@ -126,12 +136,15 @@ final class RunExecution {
         let execution = LoopBound(self, to: executor.scheduler.loop)
         let (input, trace) = (decoded(run.input, of: "the input"), run.trace)
         let body = definition.body
-        task = Task(executorPreference: executor) {
+        // Detached: the task that has made room for this run may have task-local values of another one.
+        task = Task.detached(executorPreference: executor) { [executor] in
             let outcome: Result<Payload, any Error>
             do {
                 guard let input else { throw CancellationError() }
-                outcome = .success(
-                    try await TraceContext.$current.withValue(trace) { try await body(context, input) })
+                let result = try await FatalRuns.$suspect.withValue(executor) {
+                    try await TraceContext.$current.withValue(trace) { try await body(context, input) }
+                }
+                outcome = .success(result)
             } catch {
                 outcome = .failure(error)
             }
@@ -169,68 +182,44 @@ final class RunExecution {
     // MARK: - Called by the context, in the run's tasks
 
     var isRunning: Bool { state == .running }
-    var isReplaying: Bool { nextPosition < replayEnd }
-
-    /// The next position, after having checked that the history does not hold something else there.
-    func claim(_ kind: HistoryEventKind, _ key: String) throws -> UInt32 {
-        let position = nextPosition
-        guard Int(position) < limits.checkpointCountPerRunMax else {
-            fail("the run has reached the limit of \(limits.checkpointCountPerRunMax) checkpoints")
-            throw CancellationError()
-        }
-        nextPosition += 1
-        // Texts of the log end there.
-        guard !key.hasNUL else {
-            fail("the name of the \(kind) at position \(position) has a NUL character in it")
-            throw CancellationError()
-        }
-        if let record = run.record(at: position), record.kind != kind || !record.key.isExactly(key) {
-            if record.patch?.isDeprecated == true {
-                nextPosition = position
-                skipDeprecatedPatches()
-                return try claim(kind, key)
-            }
-            stall(
-                .nonDeterminism,
-                " at position \(position): the history holds the \(record.kind) "
-                    + "\"\(record.key)\", the code asks for the \(kind) \"\(key)\"")
-            throw CancellationError()
-        }
-        try requireSamePause(kind, key, at: position)
-        return position
-    }
+    /// The code is only checked against what is recorded.
+    var isCheck: Bool { runtime.onRest != nil }
+    var hasWaits: Bool { !waits.isEmpty }
 
     /// A replay that checks the code does nothing that is not recorded: it waits for it, and it never comes.
-    func isRecorded(_ position: UInt32) -> Bool { run.hasRecord(at: position) || runtime.onRest != nil }
+    func isRecorded(_ position: UInt32) -> Bool { run.hasRecord(at: position) || isCheck }
 
     /// Waits until the position is recorded and it is its turn.
     func record(at position: UInt32, outlastsTask: Bool = false) async throws -> HistoryEvent {
         try await suspend(as: WaitID(position), outlastsTask: outlastsTask) { continuation in
-            waits[WaitID(position)] = .record(continuation)
+            waits[WaitID(position)] = .record(continuation, outlastsTask: outlastsTask)
             recordEvent(at: position)
         }
     }
 
-    /// Waits until the engine has changed something at the position. That is no delivery: the code sees nothing of it.
-    func waitForChange(at position: UInt32) async throws {
-        try await suspend(as: WaitID(position)) { waits[WaitID(position)] = .answer($0) }
+    /// Waits for `wake`, or until the engine has changed something at the position.
+    func waitForChange(as wait: WaitID, outlastsTask: Bool = false) async throws {
+        try await suspend(as: wait, outlastsTask: outlastsTask) {
+            waits[wait] = .change($0, nil, outlastsTask: outlastsTask)
+        }
     }
 
     /// - Parameter outlastsTask: the cancellation of the task does not end the wait.
     private func suspend<Value>(
         as wait: WaitID, outlastsTask: Bool = false, _ begin: (RunContinuation<Value>) -> Void
     ) async throws -> Value {
+        if outlastsTask, isRunning { return try await withRunContinuation(begin) }
         let executor = executor
         return try await withTaskCancellationHandler {
             try await withRunContinuation { continuation in
                 // Cancelled before this runs, the task would not be found by who cancels it.
-                guard isRunning, outlastsTask || !Task.isCancelled else {
+                guard isRunning, !Task.isCancelled else {
                     return continuation.resume(throwing: CancellationError())
                 }
                 begin(continuation)
             }
         } onCancel: {
-            if !outlastsTask { executor.scheduler.enqueue(.cancel(wait), on: executor) }
+            executor.scheduler.enqueue(.cancel(wait), on: executor)
         }
     }
 
@@ -255,31 +244,34 @@ final class RunExecution {
     /// Waits by the node's clock. Not durable.
     func delay(_ duration: Nanoseconds) async throws { try await delay(duration, as: makeDelayID()) }
 
-    func delay(_ duration: Nanoseconds, as wait: WaitID) async throws {
-        try await suspend(as: wait) { continuation in
-            let timer = runtime.clock.schedule(after: duration) { [weak self] in self?.endDelay(wait) }
-            waits[wait] = .delay(continuation, timer)
+    func delay(_ duration: Nanoseconds, as wait: WaitID, outlastsTask: Bool = false) async throws {
+        try await suspend(as: wait, outlastsTask: outlastsTask) { continuation in
+            let timer = runtime.clock.schedule(after: duration) { [weak self] in self?.wake(wait) }
+            waits[wait] = .change(continuation, timer, outlastsTask: outlastsTask)
         }
     }
 
     /// The time is up, or nobody has to wait for it any more.
-    func endDelay(_ wait: WaitID) {
-        guard case .delay(let continuation, let timer) = waits.removeValue(forKey: wait) else { return }
-        timer.cancel()
+    func wake(_ wait: WaitID) {
+        guard case .change(let continuation, let timer, _) = waits[wait] else { return }
+        waits[wait] = nil
+        timer?.cancel()
         continuation.resume()
     }
 
     func report(_ trouble: RunTrouble?, at position: UInt32) { runtime.onTrouble?(run, position, trouble) }
 
     /// Stops here until a human has looked: the code cannot continue from what is recorded.
-    /// - Parameter rest: continues the text with which the cause begins the reason.
-    func stall(_ cause: StallCause, _ rest: String) {
-        guard isRunning else { return }
+    /// Returns the error for the call that has found it out.
+    @discardableResult
+    func stall(_ stall: Stall) -> CancellationError {
+        guard isRunning else { return CancellationError() }
         state = .concluding
-        let reason = runtime.bounded(cause.rawValue + rest)
+        let reason = runtime.bounded(stall.cause.rawValue + stall.rest)
         runtime.log(id, reason)
         propose(.stall(Command.Stall(run: id, epoch: epoch, reason: reason))) { $0.judge($1) }
         cancelTasks()
+        return CancellationError()
     }
 
     // MARK: - Called on the loop
@@ -288,10 +280,7 @@ final class RunExecution {
     func recordEvent(at position: UInt32) {
         if !withdrawalWaits.isEmpty { wakeWithdrawals() }
         if position == unrecordedMarker { return didRecordMarker() }
-        if case .answer(let continuation) = waits[WaitID(position)] {
-            waits[WaitID(position)] = nil
-            return continuation.resume()
-        }
+        if case .change = waits[WaitID(position)] { return wake(WaitID(position)) }
         guard let index = run.completingIndex(at: position),
             waits.index(forKey: WaitID(position)) != nil || messageWaits.abandoned.contains(position)
         else { return }
@@ -302,7 +291,7 @@ final class RunExecution {
 
     /// Tells the run's tasks, which are at rest, the next record. False when there is none to tell.
     func deliverNext() -> Bool {
-        while let next = deliveries.first {
+        while let next = deliveries.first, calls.gate?.delays(next.index) != true {
             deliveries.remove(next)
             if next.position == Self.cancellation {
                 isCancelled = true
@@ -311,8 +300,14 @@ final class RunExecution {
             }
             guard var record = run.record(at: next.position),
                 let receiver = record.kind.isMessage ? messageWaits.receiver(of: record) : record.position,
-                case .record(let continuation) = waits.removeValue(forKey: WaitID(receiver))
+                case .record(let continuation, _) = waits[WaitID(receiver)]
             else { continue }
+            if let doubt = calls.gate?.calls.doubt(aboutDelivering: receiver) {
+                stall(doubt)
+                return true
+            }
+            waits[WaitID(receiver)] = nil
+            calls.gate?.didDeliver(receiver)
             deliveredIndex = max(deliveredIndex, next.index)
             deliveredByteCount += record.value?.data.count ?? 0
             if codec != nil, let stored = record.value {
@@ -326,7 +321,19 @@ final class RunExecution {
             continuation.resume(returning: record)
             return true
         }
-        return false
+        if let gate = calls.gate { return gate.rest(isDelayed: !deliveries.isEmpty) }
+        if gapWaits.isEmpty { return false }
+        for wait in gapWaits { wake(wait) }
+        gapWaits = []
+        return true
+    }
+
+    func willRun(_ owner: Branches.Owner, isForeign: Bool) {
+        if branches.willRun(owner, isForeign: isForeign) {
+            calls.gate?.didAdvance()
+            if branches.current?.hasRunSinceStop == false { runtime.didReturnFromActor(self) }
+        }
+        if state == .stopped { branches.current?.hasRunSinceStop = true }
     }
 
     /// The run's tasks wait, or a timer that they wait for has started.
@@ -335,15 +342,11 @@ final class RunExecution {
         runtime.onRest?(self)
     }
 
-    /// What is recorded and the function has not asked for, although it waits.
-    var missed: HistoryEvent? {
-        run.records.last { $0.patch?.isDeprecated != true }.flatMap { $0.position >= nextPosition ? $0 : nil }
-    }
-
     /// True when nothing happens until time passes, or others bring something.
     var isAtRest: Bool {
         guard state != .stopped else { return true }
         guard isRunning, !waits.isEmpty, openBodyCount == 0, deliveries.isEmpty, retries.isEmpty else { return false }
+        guard calls.gate?.isWaiting != true else { return false }
         // The end of a pause that no task waits for is being proposed.
         guard run.pauses.allSatisfy({ $0.value.isRetried || openWaits.contains($0.key) }) else { return false }
         return executor.scheduler.isIdle(executor)
@@ -373,12 +376,19 @@ final class RunExecution {
         return isRunning && openWaits.count == waits.count && isAtRest && waits.keys.allSatisfy { $0.position != nil }
     }
 
-    func cancel(_ wait: WaitID) {
+    /// The task may have gone on to a wait that outlasts its cancellation, under the same id.
+    func didCancelTask(of wait: WaitID) {
+        switch waits[wait] {
+        case .record(_, outlastsTask: false), .change(_, _, outlastsTask: false): cancel(wait)
+        default: return
+        }
+    }
+
+    private func cancel(_ wait: WaitID) {
         switch waits.removeValue(forKey: wait) {
-        case .record(let continuation): continuation.resume(throwing: CancellationError())
-        case .answer(let continuation): continuation.resume(throwing: CancellationError())
-        case .delay(let continuation, let timer):
-            timer.cancel()
+        case .record(let continuation, _): continuation.resume(throwing: CancellationError())
+        case .change(let continuation, let timer, _):
+            timer?.cancel()
             continuation.resume(throwing: CancellationError())
         case nil: break
         }
@@ -386,24 +396,38 @@ final class RunExecution {
 
     // MARK: - The end
 
+    func didEndTask() {
+        if hasTask { runtime.taskEnded() }
+        hasTask = false
+    }
+
     private func returned(_ outcome: Result<Payload, any Error>) {
         executor.execution = nil
-        runtime.taskEnded()
+        didEndTask()
+        if case .failure(let error) = outcome, let flaw = flaw(of: error) { stall(flaw, of: "the run's error") }
         guard mayEnd() else { return }
         switch outcome {
         case .success(let payload):
             let byteCountMax = limits.payloadByteCountMax
             if payload.data.count <= byteCountMax {
                 conclude(.completed, payload, failure: "")
+            } else if calls.isStrict {
+                stall(UnstorableValue(tooLarge("result", payload.data.count, byteCountMax)), of: "the run's result")
             } else {
                 conclude(.failed, nil, failure: tooLarge("result", payload.data.count, byteCountMax))
             }
         case .failure(is CancellationError) where isCancelled:
-            conclude(.cancelled, nil, failure: run.cancelReason.isEmpty ? "" : runtime.bounded(run.cancelReason))
+            conclude(.cancelled, nil, failure: withFailedCompensations(run.cancelReason))
         case .failure(let error):
             let typed = typed(error)
-            conclude(.failed, typed, failure: runtime.bounded(describe(error)), isFinal: typed != nil || error.isFinal)
+            let failure = withFailedCompensations(runtime.bounded(describe(error)))
+            conclude(.failed, typed, failure: failure, isFinal: typed != nil || error.isFinal)
         }
+    }
+
+    private func withFailedCompensations(_ reason: String) -> String {
+        let parts = [reason].filter { !$0.isEmpty } + failedCompensations.map { "a compensation has failed: \($0)" }
+        return parts.isEmpty ? "" : runtime.bounded(parts.joined(separator: "; "))
     }
 
     /// Ends the run, whatever its function does from here on, and has the next one begin.
@@ -416,15 +440,12 @@ final class RunExecution {
 
     /// False when the execution is over already, or stalls because the history continues.
     private func mayEnd() -> Bool {
-        if let record = missed {
-            stall(
-                .nonDeterminism,
-                " at position \(record.position): the history holds the \(record.kind) "
-                    + "\"\(record.key)\", the code ends before it")
-        }
-        requireNoMissedPause()
+        if isRunning, let missed = calls.missedCall(whileCode: "ends before it") { stall(missed) }
         return isRunning
     }
+
+    /// Nil unless the run is strict, and the error is a `Failure` that would not come back as it is.
+    func flaw(of error: any Error) -> UnstorableValue? { calls.isStrict ? definition.errors?.flaw(error) : nil }
 
     /// The error itself, for those who know its type.
     func typed(_ error: any Error) -> Payload? {

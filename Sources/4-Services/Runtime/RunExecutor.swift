@@ -1,6 +1,8 @@
+import Glibc
 import RaftoralBase
 import RaftoralModel
 import RaftoralTelemetry
+import Synchronization
 
 /// Runs the jobs of one run's tasks, first come first served, on the loop.
 ///
@@ -9,7 +11,8 @@ import RaftoralTelemetry
 /// that it can be told one thing at a time.
 final class RunExecutor: TaskExecutor {
     enum Item {
-        case job(UnownedJob)
+        /// `isForeign`: it has come while the run did not have the loop.
+        case job(UnownedJob, Branches.Owner, isForeign: Bool)
         /// The task that waits there was cancelled. In the queue like a job, so that it comes in its order.
         case cancel(WaitID)
     }
@@ -18,6 +21,10 @@ final class RunExecutor: TaskExecutor {
     let run: RunID
     let workflowID: String
     let workflowType: String
+    let uuid: String
+    let epoch: Epoch
+    // Set by the first job, before any other exists. All jobs of a task have its address, which saves asking for its id.
+    nonisolated(unsafe) private var rootJob: UInt = 0
     // Guarded by the scheduler's lock.
     nonisolated(unsafe) fileprivate var items: Deque<Item> = []
     nonisolated(unsafe) fileprivate var isReady = false
@@ -31,9 +38,22 @@ final class RunExecutor: TaskExecutor {
         self.run = run.id
         workflowID = run.workflowID
         workflowType = run.type
+        uuid = run.uuid
+        epoch = run.epoch
     }
 
-    func enqueue(_ job: consuming ExecutorJob) { scheduler.enqueue(.job(UnownedJob(job)), on: self) }
+    func enqueue(_ job: consuming ExecutorJob) {
+        let job = UnownedJob(job)
+        let address = unsafeBitCast(job, to: UInt.self)
+        guard rootJob != 0 else {
+            rootJob = address
+            return scheduler.enqueue(.job(job, .root, isForeign: false), on: self)
+        }
+        let owner = address == rootJob ? .root : Branches.Owner(job)
+        let hasLoop = scheduler.isRunning(self)
+        if hasLoop { execution?.branches.didEnqueue(owner) }
+        scheduler.enqueue(.job(job, owner, isForeign: !hasLoop), on: self)
+    }
 }
 
 /// Gets the ready runs of one runtime onto the loop.
@@ -44,6 +64,10 @@ final class RunScheduler: @unchecked Sendable {
     let loop: any LoopExecutor
     /// For the code of runs, which logs from any thread.
     let logger: RaftoralLogger
+    let changedValues: ChangedValues
+    let fatalRuns: FatalRuns?
+    /// The node is about to stop, so no attempt begins.
+    let isFinishing = Atomic(false)
     private let jobCountPerTurnMax: Int
     private let lock = Lock()
     private var ready: Deque<RunExecutor> = []
@@ -51,10 +75,13 @@ final class RunScheduler: @unchecked Sendable {
     /// The run whose code has the loop, and how many pieces of code have had it.
     private var occupant: RunExecutor?
     private var pieceCount: UInt64 = 0
+    private var thread = pthread_t()
 
-    init(loop: any LoopExecutor, logger: RaftoralLogger, jobCountPerTurnMax: Int) {
+    init(loop: any LoopExecutor, logger: RaftoralLogger, fatalRuns: FatalRuns?, jobCountPerTurnMax: Int) {
         self.loop = loop
         self.logger = logger
+        self.fatalRuns = fatalRuns
+        changedValues = ChangedValues(logger: logger)
         self.jobCountPerTurnMax = max(1, jobCountPerTurnMax)
     }
 
@@ -64,6 +91,11 @@ final class RunScheduler: @unchecked Sendable {
         let isFirst = makeReady(executor)
         lock.unlock()
         if isFirst { schedulePump() }
+    }
+
+    /// Whether the caller is a part of the run's turn on the loop.
+    func isRunning(_ executor: RunExecutor) -> Bool {
+        lock.withLock { occupant === executor && thread == pthread_self() }
     }
 
     /// Lets the run look for something to be told.
@@ -92,7 +124,7 @@ final class RunScheduler: @unchecked Sendable {
     }
 
     private func schedulePump() {
-        Task(executorPreference: loop) { self.pump() }
+        Task.detached(executorPreference: loop) { self.pump() }
     }
 
     func begin(_ step: String, of executor: RunExecutor) { lock.withLock { executor.steps.append(step) } }
@@ -109,7 +141,7 @@ final class RunScheduler: @unchecked Sendable {
             guard let occupant else { return nil }
             return LoopOccupant(
                 piece: pieceCount, run: occupant.run, workflowID: occupant.workflowID, type: occupant.workflowType,
-                steps: occupant.steps)
+                steps: occupant.steps, executor: occupant)
         }
     }
 
@@ -133,8 +165,10 @@ final class RunScheduler: @unchecked Sendable {
             if let item = takeItem(executor) {
                 budget -= 1
                 switch item {
-                case .job(let job): job.runSynchronously(on: executor.asUnownedTaskExecutor())
-                case .cancel(let wait): executor.execution?.cancel(wait)
+                case .job(let job, let owner, let isForeign):
+                    executor.execution?.willRun(owner, isForeign: isForeign)
+                    job.runSynchronously(on: executor.asUnownedTaskExecutor())
+                case .cancel(let wait): executor.execution?.didCancelTask(of: wait)
                 }
             } else if executor.execution?.deliverNext() != true {
                 executor.execution?.didBecomeIdle()
@@ -148,6 +182,7 @@ final class RunScheduler: @unchecked Sendable {
         defer { lock.unlock() }
         guard let executor = ready.popFirst() else { return nil }
         executor.isReady = false
+        thread = pthread_self()
         return executor
     }
 

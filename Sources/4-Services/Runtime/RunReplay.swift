@@ -19,24 +19,23 @@ package final class RunReplay: FunctionRuns {
     private let recordedStatus: WorkflowStatus
     private let isTypeKnown: Bool
     private var runtime: WorkflowRuntime?
+    private var timer: (any ScheduledTimer)?
     private var completion: ((Outcome) -> Void)?
 
     package var replicatedLimits: WorkflowLimits? { nil }
 
-    /// - Parameter start: its owner does not matter.
+    /// - Parameter run: has not ended, and is used by nobody else.
     package init(
-        _ start: Command.Start, as id: RunID, uuid: String = "", records: [HistoryEvent], status: WorkflowStatus,
-        cancelIndex: LogIndex,
-        cancelReason: String, with registry: WorkflowRegistry, on loop: any LoopExecutor, _ clock: any Clock
+        _ run: WorkflowRun, status: WorkflowStatus, with registry: WorkflowRegistry, on loop: any LoopExecutor,
+        _ clock: any Clock
     ) {
-        var start = start
-        (start.owner, start.ownerIncarnation) = (Self.owner, Self.incarnation)
-        run = WorkflowRun(start, ApplyContext(group: id.group, index: id.index, timeMilliseconds: 0))
-        run.uuid = uuid
-        for record in records { run.insert(record) }
-        (run.cancelIndex, run.cancelReason) = (cancelIndex, cancelReason)
+        self.run = run
+        run.owner = Self.owner
+        run.ownerIncarnation = Self.incarnation
+        // As after a deployment. An ended run may have failed because its input has never fitted.
+        run.epoch = status == .running ? 2 : 1
         recordedStatus = status
-        isTypeKnown = registry.contains(start.type, version: start.version)
+        isTypeKnown = registry.contains(run.type, version: run.version)
         let runtime = WorkflowRuntime(
             node: Self.owner, incarnation: Self.incarnation, runs: self, registry: registry, executor: loop,
             clock: clock, random: SeededRandom(seed: 1)
@@ -79,19 +78,28 @@ package final class RunReplay: FunctionRuns {
     }
 
     private func rested(_ execution: RunExecution) {
-        if let missed = execution.missed {
-            return end(
-                .diverges(
-                    "the history holds the \(missed.kind) \"\(missed.key)\" at position \(missed.position), and the code "
-                        + "waits for something else before it"))
+        timer.take()?.cancel()
+        guard execution.calls.gate?.isWaiting != true else { return }
+        var outcome = Outcome.same
+        if !execution.hasWaits {
+            outcome = .diverges("the code waits for something outside of the run")
+        } else if !run.namesCalls,
+            let missed = execution.calls.missedCall(whileCode: "waits for something else before it")
+        {
+            outcome = .diverges(missed.cause.rawValue + missed.rest)
+        } else if [.completed, .failed].contains(recordedStatus) {
+            outcome = .diverges("the run was \(recordedStatus), and the code goes on")
         }
-        guard [.completed, .failed].contains(recordedStatus) else { return end(.same) }
-        end(.diverges("the run was \(recordedStatus), and the code goes on"))
+        guard outcome != .same, !execution.hasWaits || execution.branches.hasForked else { return end(outcome) }
+        // A task may still come back from an actor.
+        let patience = execution.hasWaits ? ReplayGate.headStartMilliseconds : ReplayGate.awayMillisecondsMax
+        timer = runtime?.clock.schedule(after: .milliseconds(patience)) { [weak self] in self?.end(outcome) }
     }
 
     private func end(_ outcome: Outcome) {
         guard let completion else { return }
         self.completion = nil
+        timer.take()?.cancel()
         runtime?.stop()
         runtime = nil
         completion(outcome)

@@ -3,7 +3,7 @@ import RaftoralBase
 /// What a workflow has to undo when it does not come to its end.
 public final class WorkflowSaga: Sendable {
     enum Undo: Sendable {
-        case registered(name: String, body: @Sendable (StepToken) async throws -> Void)
+        case registered(RegisteredCompensation)
         case bound(Compensation)
     }
 
@@ -19,6 +19,12 @@ public final class WorkflowSaga: Sendable {
     // Guarded by the lock.
     nonisolated(unsafe) private var steps: [Undo] = []
     nonisolated(unsafe) private var positions: [UInt32] = []
+    // Used on the loop only.
+    nonisolated(unsafe) private var tasks: [ObjectIdentifier: (lastCall: Call?, since: [RegisteredCompensation])] = [:]
+    /// What its calls are about, as far as it takes to tell one from several.
+    nonisolated(unsafe) private(set) var subjects: Set<String> = []
+    /// Attempts that have timed out, and whose bodies may still act.
+    nonisolated(unsafe) private(set) var leftAttempts: [TimedAttempt] = []
 
     fileprivate init(_ context: WorkflowContext) { self.context = context }
 
@@ -30,16 +36,39 @@ public final class WorkflowSaga: Sendable {
         outer?.didDelegate(at: position)
     }
 
+    func didLeave(_ attempt: TimedAttempt) {
+        leftAttempts = leftAttempts.filter { !$0.hasEnded } + [attempt]
+        outer?.didLeave(attempt)
+    }
+
+    func didCall(_ call: Call, in branch: Branch) {
+        for earlier in tasks.updateValue((call, []), forKey: ObjectIdentifier(branch))?.since ?? [] {
+            earlier.after = call
+        }
+        if subjects.count < 2, let subject = call.subject { subjects.insert(subject) }
+        outer?.didCall(call, in: branch)
+    }
+
     /// Registers the compensation of the step before. When it runs, it is recorded as a step of this name.
     ///
     /// Prefer `step(_:timeout:retry:undoRetry:on:_:undo:)`, which also undoes a step that has failed after it has acted.
     public func callAsFunction(_ name: String, _ body: @escaping @Sendable (StepToken) async throws -> Void) {
-        lock.withLock { steps.append(.registered(name: name, body: body)) }
+        let compensation = RegisteredCompensation(name, body)
+        if context.run.scheduler.isRunning(context.run), let execution = context.ownExecution,
+            let task = execution.branches.current.map(ObjectIdentifier.init)
+        {
+            compensation.before = tasks[task]?.lastCall
+            if compensation.before?.subject == nil { compensation.place = execution.placeInBranch }
+            tasks[task, default: (nil, [])].since.append(compensation)
+        }
+        if context.values.isStrict { return register(.registered(compensation)) }
+        // Code that is not strict may undo a finished inner saga by itself.
+        lock.withLock { steps.append(.registered(compensation)) }
     }
 
     /// The sagas around this one undo the step, too, unless this one has done so.
-    func register(_ compensation: Compensation) {
-        lock.withLock { steps.append(.bound(compensation)) }
+    func register(_ compensation: Undo) {
+        lock.withLock { steps.append(compensation) }
         if outer?.context.run === context.run { outer?.register(compensation) }
     }
 
@@ -69,41 +98,65 @@ extension WorkflowContext {
     /// First the activities and awaited children of `body` that are still open are cancelled, and their ends are awaited.
     /// If the compensation of a bound step fails for good, the others still run, and the saga throws `CompensationFailed`. One that
     /// is registered by itself is tried until it succeeds; if it throws `NonRetryable` or `WorkflowFailure`, it is left, recorded as
-    /// failed, and logged.
+    /// failed, and named in the failure of the run. In a strict workflow, the saga throws `CompensationFailed` for it, too.
     @concurrent
     public func saga<Output: Sendable>(_ body: (WorkflowSaga) async throws -> Output) async throws -> Output {
         guard isInsideRun else { throw WorkflowMisuse.outsideOfRun }
         let saga = WorkflowSaga(self)
+        execution.value.hasSagas = true
         do { return try await WorkflowSaga.$current.withValue(saga) { try await body(saga) } } catch {
             let steps = saga.take()
             guard execution.value.isRunning else { throw error }
             // In a task of its own: this one may be cancelled.
-            let failures = try await Task(executorPreference: run) {
-                try await WorkflowSaga.$undone.withValue(saga) { try await self.undo(steps) }
-            }.value
+            let task = execution.value.branches.continuing {
+                Task(executorPreference: run) {
+                    try await WorkflowSaga.$undone.withValue(saga) { try await self.undo(steps, of: saga) }
+                }
+            }
+            let failures = try await task.value
             if failures.isEmpty { throw error }
             let inner = error as? CompensationFailed
             throw CompensationFailed(failures: (inner?.failures ?? []) + failures, cause: inner?.cause ?? error)
         }
     }
 
-    /// Returns the failures of the bound compensations.
-    private func undo(_ steps: [WorkflowSaga.Undo]) async throws -> [StepFailed] {
+    /// Returns the failures that the saga throws.
+    @concurrent
+    private func undo(_ steps: [WorkflowSaga.Undo], of saga: WorkflowSaga) async throws -> [StepFailed] {
+        let registered = steps.compactMap { if case .registered(let one) = $0, !one.isTaken { one } else { nil } }
+        if let name = RegisteredCompensation.identify(registered, in: saga, execution.value.calls) {
+            let rest =
+                ": the ids come in another order than before, and nothing tells the compensations \"\(name)\" apart. "
+                + "Bind them to their steps, or sort the items of the loop"
+            throw execution.value.stall(Stall(cause: .ambiguousCall, rest: rest))
+        }
         var failures: [StepFailed] = []
         for undo in steps {
-            do {
-                switch undo {
-                case .registered(let name, let body): try await step(name, retry: .untilItSucceeds, body)
-                case .bound(let compensation): try await compensation.runOnce()
+            do { try await perform(undo) } catch let failure as StepFailed {
+                // Recorded as failed. The others are undone all the same.
+                log(.warning, "a compensation has failed for good", ["reason": "\(failure)"])
+                if case .registered = undo, !values.isStrict {
+                    execution.value.failedCompensations.append(failure)
+                } else {
+                    failures.append(failure)
                 }
             } catch let error as CancellationError {
                 throw error
             } catch {
-                // Recorded as failed. The others are undone all the same.
-                log(.warning, "a compensation has failed for good", ["reason": "\(describe(error))"])
-                if case .bound = undo, let failure = error as? StepFailed { failures.append(failure) }
+                log(.warning, "a compensation has not run", ["reason": "\(describe(error))"])
             }
         }
         return failures
+    }
+
+    private func perform(_ undo: WorkflowSaga.Undo) async throws {
+        switch undo {
+        case .bound(let compensation): try await compensation.runOnce()
+        case .registered(let one):
+            if one.isTaken { return }
+            one.isTaken = true
+            let _: Nothing = try await step(
+                .compensation(one.name, id: one.id), nil, .untilItSucceeds, nil, withNullResult(one.body))
+        }
     }
 }

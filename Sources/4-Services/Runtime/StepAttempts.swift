@@ -81,15 +81,19 @@ extension Duration {
 /// step has it, in any cluster. A repair keeps it.
 public struct StepToken: Hashable, Sendable, CustomStringConvertible {
     var keys: StepKeys
+    /// 0 in a run whose keys follow positions.
+    var keyNumber: UInt64 = 0
     public var run: RunID {
         get { keys.run }
         set { keys.run = newValue }
     }
-    public var position: UInt32
+    public var position: UInt32 {
+        didSet { if keyNumber != 0 { keyNumber = keyNumber &+ UInt64(position) &- UInt64(oldValue) } }
+    }
     public var epoch: Epoch
     /// From 1 in each epoch. After a pause, the numbers continue from the attempts before it.
     public var attempt: UInt32
 
-    public var description: String { keys[position] }
+    public var description: String { keys[position, number: keyNumber] }
     public var attemptDescription: String { "\(description)-\(epoch)-\(attempt)" }
 }

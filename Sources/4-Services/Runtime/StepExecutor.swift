@@ -1,4 +1,5 @@
 import RaftoralBase
+import Synchronization
 
 /// What runs the body of a step.
 public enum StepExecutor: Sendable {
@@ -39,21 +40,30 @@ package func waitingForRun<Output, Failure: Error>(
     return try await wait()
 }
 
-/// The body has not begun, because the node has no lease or the run is frozen. That does not count as an attempt.
+/// The body has not begun, because the node has no lease or is stopping, or the run is frozen. That does not count as an attempt.
 struct AttemptPostponed: Error {
     /// The pauses between the checks.
     static let pace = RetryPolicy(initialBackoff: .milliseconds(50), backoffMax: .seconds(1))
 }
 
 extension RunExecution {
+    var admitsAttempt: Bool {
+        !executor.scheduler.isFinishing.load(ordering: .relaxed) && runtime.admitsAttempt() && !runtime.isFrozen(id)
+    }
+
     /// Runs the body of a step where it belongs, and comes back to the run's own executor.
+    /// - Parameter ownThreads: takes the place of the node's threads.
     func perform(
         _ body: @Sendable (StepToken) async throws -> Payload, _ token: StepToken, of name: String,
-        on target: StepExecutor
+        on target: StepExecutor, _ ownThreads: (any TaskExecutor)? = nil
     ) async throws -> Payload {
-        let admitsAttempt = runtime.admitsAttempt
-        guard admitsAttempt(), !runtime.isFrozen(id) else { throw AttemptPostponed() }
-        if target == .threadPool, let threads = runtime.stepExecutor {
+        guard isRunning else { throw CancellationError() }
+        guard admitsAttempt else { throw AttemptPostponed() }
+        if target == .threadPool, let threads = ownThreads ?? runtime.stepExecutor {
+            let admitsAttempt: @Sendable () -> Bool = {
+                [scheduler = executor.scheduler, hasLease = runtime.admitsAttempt] in
+                !scheduler.isFinishing.load(ordering: .relaxed) && hasLease()
+            }
             let scope = StepScope(run: executor, executor: threads.asUnownedTaskExecutor())
             return try await StepScope.$current.withValue(scope) {
                 try await withTaskExecutorPreference(threads) { try await offLoop(body, token, admitsAttempt) }
@@ -88,4 +98,5 @@ package struct LoopOccupant: Sendable {
     package var type: String
     /// Whose bodies have begun on the loop and not ended. Without any, the workflow's function itself has the loop.
     package var steps: [String]
+    let executor: RunExecutor
 }

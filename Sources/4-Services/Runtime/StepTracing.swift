@@ -30,13 +30,15 @@ extension RunExecution {
     /// Runs the body of a step where it belongs, in a span if anybody makes spans.
     func performTraced(
         _ body: @Sendable (StepToken) async throws -> Payload, _ token: StepToken, of name: String,
-        on target: StepExecutor
+        on target: StepExecutor, _ threads: (any TaskExecutor)? = nil
     ) async throws -> Payload {
-        guard let tracer = StepTracing.tracer else { return try await perform(body, token, of: name, on: target) }
+        guard let tracer = StepTracing.tracer else {
+            return try await perform(body, token, of: name, on: target, threads)
+        }
         let step = TracedStep(
             name: name, workflowID: run.workflowID, workflowType: run.type, runUUID: run.uuid, token: token,
             trace: run.trace)
         return try await perform(
-            { token in try await tracer.trace(step) { try await body(token) } }, token, of: name, on: target)
+            { token in try await tracer.trace(step) { try await body(token) } }, token, of: name, on: target, threads)
     }
 }

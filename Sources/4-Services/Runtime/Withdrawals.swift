@@ -7,12 +7,14 @@ import RaftoralModel
 // The wait is part of the first compensation that is not recorded. It claims no position and takes no delivery, so a replay goes
 // the same way with and without it.
 extension RunExecution {
-    /// How long a saga waits before it checks its open work again. Each record wakes it earlier.
-    private static let withdrawalPauseSeconds: UInt64 = 3_600
+    func endWork(of saga: WorkflowSaga) async throws {
+        try await withdraw(saga.delegatedPositions)
+        for attempt in saga.leftAttempts { await attempt.end() }
+    }
 
     /// Cancels the activities and the awaited children at these positions, and waits until nothing there is pending.
     /// Precondition: each position is recorded, or is being proposed.
-    func withdraw(_ positions: [UInt32]) async throws {
+    private func withdraw(_ positions: [UInt32]) async throws {
         var open = positions
         var asked: Set<UInt32> = []
         while true {
@@ -25,14 +27,14 @@ extension RunExecution {
             }
             let wait = makeDelayID()
             withdrawalWaits.append(wait)
-            try await delay(.seconds(Self.withdrawalPauseSeconds), as: wait)
+            try await waitForChange(as: wait)
         }
     }
 
     func wakeWithdrawals() {
         let waits = withdrawalWaits
         withdrawalWaits = []
-        for wait in waits { endDelay(wait) }
+        for wait in waits { wake(wait) }
     }
 
     private func proposeWithdrawal(of record: HistoryEvent) {

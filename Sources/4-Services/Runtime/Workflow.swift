@@ -5,6 +5,7 @@ import RaftoralModel
 ///
 /// ```swift
 /// struct Greeting: Workflow {
+///     static let isStrict = true
 ///     let translator: Translator
 ///
 ///     func run(_ name: String, _ context: Context<Self>) async throws -> String {
@@ -34,6 +35,15 @@ public protocol Workflow: Sendable, _IntegerVersion {
     /// What becomes of its steps and activities when their attempts are used up, unless their retry policies say so:
     /// `static let onMaxAttempts = OnMaxAttempts.pause`. Without it, the namespace chooses.
     static var onMaxAttempts: _OnMaxAttempts { get }
+    /// `static let isStrict = true` refuses code that is right in some programs and wrong in others. Choose it for all new workflows.
+    ///
+    /// - A step, activity, side effect or random number that a run repeats needs an id.
+    /// - A value has to equal its decoded copy, and a pending sleep has to keep its duration.
+    /// - A saga also undoes the finished sagas within it.
+    /// - Steps pause when their attempts are used up, unless they or the workflow choose to fail.
+    ///
+    /// A run keeps the choice with which it has made its first record.
+    static var isStrict: Bool { get }
 
     func run(_ input: Input, _ context: TypedWorkflowContext<Self>) async throws -> Output
 }
@@ -48,6 +58,7 @@ extension Workflow {
     public static var workflowType: String { "\(Self.self)" }
     public static var version: UInt32 { UInt32(clamping: integerVersion) }
     public static var onMaxAttempts: OnMaxAttempts? { nil }
+    public static var isStrict: Bool { false }
 }
 
 extension Workflow {
@@ -80,7 +91,7 @@ public final class TypedWorkflowContext<W: Workflow>: WorkflowContext, @unchecke
     /// Records how far the run has come. Clients follow it by `StartedWorkflow.progress`, or by queries named `progress`.
     @concurrent
     public func report(_ progress: W.Progress) async throws {
-        _ = try await record(variable: WorkflowRun.progressKey, progress)
+        _ = try await record(variable: WorkflowRun.progressKey, progress, isPublished: true)
     }
 }
 
@@ -98,10 +109,17 @@ public struct WorkflowSignal<Value: Codable & Sendable>: Sendable {
 struct TypedErrors: Sendable {
     private let encoding: @Sendable (any Error) -> Payload?
     private let decoding: @Sendable (Payload) -> (any Error)?
+    /// Why an error of the type would not come back as it is.
+    let flaw: @Sendable (any Error) -> UnstorableValue?
 
     init<Failure: Error & Codable>(_ type: Failure.Type) {
         encoding = { error in (error as? Failure).flatMap { try? JSON.encode($0) } }
         decoding = { try? JSON.decode(type, $0) }
+        flaw = { error in
+            guard let failure = error as? Failure else { return nil }
+            do throws(UnstorableValue) { _ = try ValueEncoder.encodeExactly(failure) } catch { return error }
+            return nil
+        }
     }
 
     /// Nil for errors of other types.

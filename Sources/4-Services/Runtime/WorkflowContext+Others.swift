@@ -16,6 +16,8 @@ extension WorkflowContext {
     // MARK: - Signals
 
     /// The oldest signal that the run has not asked for yet; waits durably for one when there is none.
+    ///
+    /// A signal whose value does not fit is set aside: the log and the history name it, and the wait continues.
     @concurrent
     public func next<Value>(_ signal: WorkflowSignal<Value>) async throws -> Value {
         guard let value = try await receive(signal, durationMilliseconds: 0) else {
@@ -31,13 +33,29 @@ extension WorkflowContext {
     }
 
     private func receive<Value>(_ signal: WorkflowSignal<Value>, durationMilliseconds: UInt64) async throws -> Value? {
-        let record = try await awaited(.signal, signal.name) { run, epoch, position in
+        var remaining = durationMilliseconds
+        while true {
+            let record = try await message(.signal, signal.name, durationMilliseconds: remaining)
+            guard let payload = record.value else { return nil }
+            // The signal may have come to an earlier wait, which was cancelled.
+            let wait = execution.value.branches.caller.anchor.position.flatMap(execution.value.run.record)
+            let waited = UInt64(clamping: wait.map { record.timeMilliseconds &- $0.begunMilliseconds } ?? 0)
+            switch try await read(record, by: { try JSON.decode(Value.self, payload) }) {
+            case .success(let value): return value
+            case .failure(let error): if !execution.value.run.namesCalls { throw error }
+            }
+            if remaining > 0 { remaining -= min(remaining - 1, waited) }
+        }
+    }
+
+    /// Waits for a signal or an update. 0 stands for any time.
+    func message(_ kind: HistoryEventKind, _ name: String, durationMilliseconds: UInt64) async throws -> HistoryEvent {
+        try await awaited(Call(kind, name)) { run, epoch, claim in
             .signalWait(
                 .init(
-                    run: run, epoch: epoch, position: position, key: signal.name,
-                    durationMilliseconds: durationMilliseconds))
+                    run: run, epoch: epoch, position: claim.position, key: name,
+                    durationMilliseconds: durationMilliseconds, isUpdate: kind == .update, call: claim.marks))
         }
-        return try record.value.map { try read($0, "signal", signal.name) }
     }
 
     /// Sends a signal to the running workflow of an id in the same namespace, exactly once. Returns when that workflow has it.
@@ -47,15 +65,17 @@ extension WorkflowContext {
     public func send<Value>(_ signal: WorkflowSignal<Value>, _ value: Value, to workflowID: String) async throws {
         // The log cannot carry it, and the signal would go to another id.
         guard !workflowID.utf8.contains(0) else { throw WorkflowFailure("a workflow id has a NUL character in it") }
-        let payload = try JSON.encode(value)
-        let record = try await awaited(.sentSignal, signal.name) { run, epoch, position in
+        let payload = try stored(value, as: "the signal \"\(signal.name)\"")
+        var call = Call(.sentSignal, signal.name)
+        call.id = Call.stored(workflowID)
+        let record = try await awaited(call) { run, epoch, claim in
             .delegation(
                 .init(
-                    run: run, epoch: epoch, position: position, key: signal.name, workflowID: workflowID,
+                    run: run, epoch: epoch, position: claim.position, key: signal.name, workflowID: workflowID,
                     input: payload,
-                    isSignal: true))
+                    isSignal: true, call: claim.marks))
         }
-        let _: Nothing = try result(of: record, nil)
+        let _: Nothing = try await result(of: record, nil)
     }
 
     // MARK: - Activities
@@ -74,20 +94,27 @@ extension WorkflowContext {
         returning output: Output.Type = Output.self,
         timeout: Duration = .seconds(60), heartbeat: Duration? = nil, retry: RetryPolicy = .untilItSucceeds
     ) async throws -> Output {
-        let payload = try JSON.encode(input)
-        let record = try await awaited(.activity, name) { run, epoch, position in
+        try await activity(name, nil, queue, try JSON.encode(input), timeout, heartbeat, retry)
+    }
+
+    func activity<Output: Decodable & Sendable>(
+        _ name: String, _ id: String?, _ queue: String, _ payload: Payload, _ timeout: Duration, _ heartbeat: Duration?,
+        _ retry: RetryPolicy
+    ) async throws -> Output {
+        let record = try await awaited(Call(.activity, name, id: id, isUnique: true)) { run, epoch, claim in
             .delegation(
                 .init(
-                    run: run, epoch: epoch, position: position, key: name, type: name, taskQueue: queue, input: payload,
+                    run: run, epoch: epoch, position: claim.position, key: claim.key, type: name, taskQueue: queue,
+                    input: payload,
                     attemptMilliseconds: max(1, timeout.milliseconds),
                     attemptCountMax: retry.attemptCountMax == .max ? 0 : retry.attemptCountMax,
                     initialBackoffMilliseconds: max(1, retry.initialBackoff.milliseconds),
                     backoffFactor: max(1, retry.backoffFactor), backoffMillisecondsMax: retry.backoffMax.milliseconds,
                     totalMilliseconds: retry.durationMax.map { max(1, $0.milliseconds) } ?? 0,
                     heartbeatMilliseconds: heartbeat.map { max(1, $0.milliseconds) } ?? 0,
-                    onMaxAttempts: execution.value.choice(retry)?.rawValue ?? ""))
+                    onMaxAttempts: execution.value.choice(retry)?.rawValue ?? "", call: claim.marks))
         }
-        return try result(of: record, nil)
+        return try await result(of: record, nil)
     }
 
     // MARK: - Children
@@ -99,7 +126,8 @@ extension WorkflowContext {
     @concurrent
     public func child<C: Workflow>(_ workflow: C.Type, _ input: C.Input, id: String) async throws -> C.Output {
         try await child(
-            C.workflowType, version: C.version, on: Self.swiftQueue, input, id: id, TypedErrors(C.Failure.self))
+            C.workflowType, version: C.version, on: Self.swiftQueue,
+            try stored(input, as: "the input of child \"\(id)\""), id: id, TypedErrors(C.Failure.self))
     }
 
     /// Starts a workflow as a child of this one, exactly once, and returns when it has started.
@@ -110,7 +138,8 @@ extension WorkflowContext {
         _ workflow: C.Type, _ input: C.Input, id: String, onParentEnd policy: ParentEndPolicy = .abandon
     ) async throws {
         let _: Nothing = try await child(
-            C.workflowType, version: C.version, on: Self.swiftQueue, input, id: id, nil, ParentEnd(policy))
+            C.workflowType, version: C.version, on: Self.swiftQueue,
+            try stored(input, as: "the input of child \"\(id)\""), id: id, nil, ParentEnd(policy))
     }
 
     /// As `startChild(_:_:id:onParentEnd:)`, for a workflow that SDK workers execute.
@@ -119,7 +148,8 @@ extension WorkflowContext {
         _ type: String, on queue: String, _ input: some Encodable & Sendable, id: String,
         onParentEnd policy: ParentEndPolicy = .abandon
     ) async throws {
-        let _: Nothing = try await child(type, version: 0, on: queue, input, id: id, nil, ParentEnd(policy))
+        let _: Nothing = try await child(
+            type, version: 0, on: queue, try JSON.encode(input), id: id, nil, ParentEnd(policy))
     }
 
     /// As `child(_:_:id:)`, for a workflow that SDK workers execute.
@@ -128,17 +158,26 @@ extension WorkflowContext {
         _ type: String, on queue: String, _ input: some Encodable & Sendable, id: String,
         returning output: Output.Type = Output.self
     ) async throws -> Output {
-        try await child(type, version: 0, on: queue, input, id: id, nil)
+        try await child(type, version: 0, on: queue, try JSON.encode(input), id: id, nil)
     }
 
     /// One child for each input, all at the same time. Returns their results in the order of the inputs.
+    ///
+    /// Throws `WorkflowFailure` before any child starts if two of them get the same id.
     @concurrent
     public func children<C: Workflow>(
         _ workflow: C.Type, _ inputs: [C.Input], id: (C.Input) -> String
     ) async throws -> [C.Output] {
-        try await withThrowingTaskGroup(of: (Int, C.Output).self) { group in
+        let ids = inputs.map(id)
+        var seen: Set<UTF8Key> = []
+        if ownExecution?.run.namesCalls == true, let repeated = ids.first(where: { !seen.insert(UTF8Key($0)).inserted })
+        {
+            throw WorkflowFailure(
+                unfit: "two children have the id \"\(repeated)\", so none has started: give each an id of its own")
+        }
+        return try await withThrowingTaskGroup(of: (Int, C.Output).self) { group in
             for (place, input) in inputs.enumerated() {
-                let id = id(input)
+                let id = ids[place]
                 group.addTask { (place, try await self.child(workflow, input, id: id)) }
             }
             var results: [Int: C.Output] = [:]
@@ -151,34 +190,36 @@ extension WorkflowContext {
 
     /// - Parameter parentEnd: unless it is unspecified, the call waits only for the start.
     private func child<Output: Decodable & Sendable>(
-        _ type: String, version: UInt32, on queue: String, _ input: some Encodable & Sendable, id: String,
+        _ type: String, version: UInt32, on queue: String, _ payload: Payload, id: String,
         _ errors: TypedErrors?, _ parentEnd: ParentEnd = .unspecified
     ) async throws -> Output {
-        let payload = try JSON.encode(input)
-        let record = try await awaited(parentEnd == .unspecified ? .child : .childStart, id) { run, epoch, position in
+        let record = try await awaited(Call(parentEnd == .unspecified ? .child : .childStart, id)) {
+            run, epoch, claim in
             .delegation(
                 .init(
-                    run: run, epoch: epoch, position: position, key: id, workflowID: id, type: type, version: version,
-                    taskQueue: queue, input: payload, parentEnd: parentEnd))
+                    run: run, epoch: epoch, position: claim.position, key: id, workflowID: id, type: type,
+                    version: version,
+                    taskQueue: queue, input: payload, parentEnd: parentEnd, call: claim.marks))
         }
-        return try result(of: record, errors)
+        return try await result(of: record, errors)
     }
 
     // MARK: - Values
 
-    private func result<Output: Decodable>(of record: HistoryEvent, _ errors: TypedErrors?) throws -> Output {
-        guard record.failure.isEmpty, let value = record.value else {
-            throw record.value.flatMap { errors?.decode($0) }
-                ?? StepFailed(step: record.key, attempts: record.attempt, message: record.failure)
+    private func result<Output: Decodable>(of record: HistoryEvent, _ errors: TypedErrors?) async throws -> Output {
+        if record.failure.isEmpty, let value = record.value {
+            return try await read(record) { try JSON.decode(Output.self, value) }.get()
         }
-        return try read(value, "\(record.kind)", record.key)
-    }
-
-    /// A value that others have made. One that does not fit is their mistake, and no reason to stall.
-    func read<Value: Decodable>(_ payload: Payload, _ kind: String, _ name: String) throws -> Value {
-        do { return try JSON.decode(Value.self, payload) } catch {
-            throw WorkflowFailure(unfit: "the value of the \(kind) \"\(name)\" does not fit: \(JSON.explain(error))")
+        if let errors, let value = record.value {
+            let typed = try await read(record) { () -> any Error in
+                guard let error = errors.decode(value) else {
+                    throw WorkflowFailure("its error is no `Failure` of the child")
+                }
+                return error
+            }
+            if case .success(let error) = typed { throw error }
         }
+        throw StepFailed(step: record.key, attempts: record.attempt, message: record.failure)
     }
 }
 

@@ -13,6 +13,6 @@ extension WorkflowContext {
     /// ended. Each call adds one event to the history.
     @concurrent
     public func publish<Value>(_ query: QueryDefinition<Value>, _ value: Value) async throws {
-        _ = try await record(variable: query.name, value)
+        _ = try await record(variable: query.name, value, isPublished: true)
     }
 }

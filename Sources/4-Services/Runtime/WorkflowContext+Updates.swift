@@ -33,37 +33,38 @@ extension WorkflowContext {
     private func answer<Input, Output>(
         _ update: UpdateDefinition<Input, Output>, durationMilliseconds: UInt64, _ body: (Input) async throws -> Output
     ) async throws -> Bool {
-        let asked = try await awaited(.update, update.name) { run, epoch, position in
-            .signalWait(
-                .init(
-                    run: run, epoch: epoch, position: position, key: update.name,
-                    durationMilliseconds: durationMilliseconds, isUpdate: true))
-        }
-        guard let input = asked.value else { return false }
+        let asked = try await message(.update, update.name, durationMilliseconds: durationMilliseconds)
+        guard let payload = asked.value else { return false }
+        let input = try await read(asked) { try JSON.decode(Input.self, payload) }
         let answer: Result<Payload, any Error>
         do {
-            answer = .success(try JSON.encode(try await body(try read(input, "update", update.name))))
+            answer = .success(try stored(try await body(try input.get()), as: "the answer to \"\(update.name)\""))
         } catch let error as CancellationError { throw error } catch { answer = .failure(error) }
-        try await record(answer, HistoryEvent.answerKey(update.name, at: asked.position))
+        let outcome = execution.value.outcome(of: answer)
+        let call = Call(.answer, HistoryEvent.answerKey(update.name, at: asked.position))
+        let record = try await record(of: call) { _, _ in outcome }
+        // The caller has heard the recorded answer, and the state of the run has to agree with it.
+        if case .failure(let error) = answer, record.failure.isEmpty {
+            let text = "the update \"\(update.name)\" was accepted, the code refuses it: \(describe(error))"
+            throw execution.value.stall(.divergence(at: asked.position, text))
+        }
+        if values.isStrict, outcome.failure.isEmpty, !record.failure.isEmpty {
+            let text = "the update \"\(update.name)\" was refused, the code accepts it"
+            throw execution.value.stall(.divergence(at: asked.position, text))
+        }
         return true
     }
+}
 
-    private func record(_ answer: Result<Payload, any Error>, _ key: String) async throws {
-        do {
-            let _: Nothing = try await recorded(.answer, key) { execution, _ in
-                let byteCountMax = execution.limits.payloadByteCountMax
-                switch answer {
-                case .success(let value) where value.data.count <= byteCountMax:
-                    return Outcome(value: value, attempt: 1)
-                case .success(let value):
-                    return Outcome(failure: tooLarge("answer", value.data.count, byteCountMax), attempt: 1)
-                case .failure(let error):
-                    return Outcome(
-                        value: execution.typed(error), failure: execution.runtime.bounded(describe(error)), attempt: 1)
-                }
-            }
-        } catch let error as CancellationError { throw error } catch {
-            // The caller gets it.
+extension RunExecution {
+    fileprivate func outcome(of answer: Result<Payload, any Error>) -> StepOutcome {
+        switch answer {
+        case .success(let value) where value.data.count <= limits.payloadByteCountMax:
+            StepOutcome(value: value, attempt: 1)
+        case .success(let value):
+            StepOutcome(failure: tooLarge("answer", value.data.count, limits.payloadByteCountMax), attempt: 1)
+        case .failure(let error):
+            StepOutcome(value: typed(error), failure: runtime.bounded(describe(error)), attempt: 1)
         }
     }
 }

@@ -5,7 +5,7 @@ import RaftoralModel
 
 /// What a workflow function does its work through.
 ///
-/// Every call takes the next position of the run's history. When the history holds a result there, it is returned;
+/// Every call has a position in the run's history. When the history holds a result there, it is returned;
 /// otherwise the call does its work, has the result recorded by the cluster, and returns what is recorded.
 ///
 /// The function and its child tasks run on the node's event loop and must not block it; so do the bodies of its steps,
@@ -25,6 +25,7 @@ public class WorkflowContext: @unchecked Sendable {
 
     let execution: LoopBound<RunExecution>
     let run: RunExecutor
+    let values: ValueEncoder
     /// Where the bodies of steps run that say nothing else.
     let bodyExecutor: StepExecutor
 
@@ -37,6 +38,9 @@ public class WorkflowContext: @unchecked Sendable {
         version = execution.run.version
         trace = execution.run.trace
         run = execution.executor
+        values = ValueEncoder(
+            isStrict: execution.calls.isStrict, checksResults: execution.run.namesCalls,
+            changes: run.scheduler.changedValues)
         self.execution = LoopBound(execution, to: execution.executor.scheduler.loop)
     }
 
@@ -49,6 +53,7 @@ public class WorkflowContext: @unchecked Sendable {
         version = other.version
         trace = other.trace
         run = other.run
+        values = other.values
         execution = other.execution
         self.bodyExecutor = bodyExecutor
     }
@@ -61,18 +66,20 @@ public class WorkflowContext: @unchecked Sendable {
     /// systems, so that a body which runs twice acts once. Throws `StepFailed` when the step failed for good, in
     /// every replay. A step that has used up its attempts waits for an operator instead, where `OnMaxAttempts.pause` is chosen.
     ///
-    /// A body that blocks or computes for long belongs on `.threadPool`.
+    /// A step that has begun gets its outcome even if its task is cancelled: the body is cancelled, and the call returns its result
+    /// if it still has one. A body that blocks or computes for long belongs on `.threadPool`.
     @concurrent
     public func step<Output: Codable & Sendable>(
         _ name: String, retry: RetryPolicy = .default, on executor: StepExecutor? = nil,
         _ body: @Sendable (StepToken) async throws -> Output
     ) async throws -> Output {
-        try await recorded(.step, name) { execution, position in
-            try await execution.attempts(of: name, retry, at: position) { token in
-                try await execution.performTraced(
-                    { try JSON.encode(try await body($0)) }, token, of: name, on: executor ?? bodyExecutor)
+        let record = try await record(of: .step(name)) { execution, claim in
+            try await execution.attempts(of: claim, retry) { token in
+                try await self.execution.value.performTraced(
+                    { try values.encode(result: try await body($0)) }, token, of: name, on: executor ?? bodyExecutor)
             }
         }
+        return try value(of: record)
     }
 
     /// As `step(_:retry:on:_:)`, for bodies that need no token.
@@ -90,15 +97,16 @@ public class WorkflowContext: @unchecked Sendable {
         _ name: String, retry: RetryPolicy = .default, on executor: StepExecutor? = nil,
         _ body: @Sendable (StepToken) async throws -> Void
     ) async throws {
-        let _: Nothing = try await recorded(.step, name) { execution, position in
-            try await execution.attempts(of: name, retry, at: position) { token in
-                try await execution.performTraced(
+        let record = try await record(of: .step(name)) { execution, claim in
+            try await execution.attempts(of: claim, retry) { token in
+                try await self.execution.value.performTraced(
                     {
                         try await body($0)
                         return .null
                     }, token, of: name, on: executor ?? bodyExecutor)
             }
         }
+        let _: Nothing = try value(of: record)
     }
 
     /// As `step(_:retry:on:_:)`, for bodies without a token and a result.
@@ -129,9 +137,7 @@ public class WorkflowContext: @unchecked Sendable {
     public func sideEffect<Value: Codable & Sendable>(
         _ key: String, _ compute: @Sendable () throws -> Value
     ) async throws -> Value {
-        try await recorded(.sideEffect, key) { execution, position in
-            try await once(key, execution, position) { try JSON.encode(try compute()) }
-        }
+        try await computed(Call(.sideEffect, key, isUnique: true), compute)
     }
 
     /// Records a value, and returns what is recorded.
@@ -150,148 +156,51 @@ public class WorkflowContext: @unchecked Sendable {
     }
 
     @concurrent
-    func record<Value: Codable & Sendable>(variable key: String, _ value: Value) async throws -> Value {
-        try await recorded(.variable, key) { execution, position in
-            try await once(key, execution, position) { try JSON.encode(value) }
-        }
+    func record<Value: Codable & Sendable>(variable key: String, _ value: Value, isPublished: Bool = false) async throws
+        -> Value
+    {
+        var call = Call(.variable, key)
+        if isPublished { call.traits = .isPublished }
+        return try await computed(call) { value }
     }
 
     /// The time when it was first asked for, by the clock of the node that executed the run then.
     @concurrent
     public func now() async throws -> Date {
-        let milliseconds: Int64 = try await recorded(.sideEffect, "now") { execution, position in
-            let wall = execution.runtime.clock.wallMilliseconds
-            return try await once("now", execution, position) { try JSON.encode(wall) }
-        }
+        try await time(id: nil)
+    }
+
+    func time(id: String?) async throws -> Date {
+        let call = Call(.sideEffect, "now", id: id, isUnique: id != nil)
+        let milliseconds = try await computed(call) { [execution] in execution.value.runtime.clock.wallMilliseconds }
         return Date(timeIntervalSince1970: Double(milliseconds) / 1000)
     }
 
     /// A random number, drawn once. Not for secrets.
     @concurrent
-    public func randomNumber() async throws -> UInt64 {
-        try await recorded(.sideEffect, "random") { execution, position in
-            let number = execution.runtime.randomNumber()
-            return try await once("random", execution, position) { try JSON.encode(number) }
+    public func randomNumber() async throws -> UInt64 { try await draw(id: nil) }
+
+    func draw(id: String?) async throws -> UInt64 {
+        try await computed(Call(.sideEffect, "random", id: id, isUnique: true)) { [execution] in
+            execution.value.runtime.randomNumber()
         }
     }
 
     /// Waits durably: for at least `duration`, however often the run changes owners in between.
     @concurrent
     public func sleep(for duration: Duration, _ key: String = "sleep") async throws {
-        _ = try await awaited(.timer, key) { run, epoch, position in
+        var call = Call(.timer, key)
+        call.durationMilliseconds = Int64(clamping: duration.milliseconds)
+        _ = try await awaited(call) { run, epoch, claim in
             .timerStart(
                 .init(
-                    run: run, epoch: epoch, position: position, key: key, durationMilliseconds: duration.milliseconds))
+                    run: run, epoch: epoch, position: claim.position, key: key,
+                    durationMilliseconds: duration.milliseconds, call: claim.marks))
         }
-    }
-
-    /// Has the cluster bring something, and waits for it. The run can give its place to others meanwhile.
-    func awaited(
-        _ kind: HistoryEventKind, _ key: String, by command: (RunID, Epoch, UInt32) -> Command
-    ) async throws -> HistoryEvent {
-        let execution = try enter(kind, key)
-        let position = try execution.claim(kind, key)
-        execution.openWaits.insert(position)
-        defer { execution.openWaits.remove(position) }
-        if !execution.isRecorded(position), !execution.isBeforeCancellation {
-            execution.propose(command(execution.id, execution.epoch, position), at: position)
-        }
-        if !kind.isMessage, kind != .timer, execution.isRecorded(position) || !execution.isBeforeCancellation {
-            WorkflowSaga.current?.didDelegate(at: position)
-        }
-        if kind.isMessage { return try await execution.message(kind, key, at: position) }
-        return try await execution.record(at: position)
-    }
-
-    // MARK: - How a call is made
-
-    struct Outcome {
-        var value: Payload?
-        var failure = ""
-        var attempt: UInt32
-        /// Set if the step has no attempt left, so that it may pause.
-        var exhaustion: StepExhaustion?
-        var isFinal = false
     }
 
     /// True while the code repeats what it did in an earlier execution. False in the bodies of steps, which are not repeated.
-    public var isReplaying: Bool { !StepScope.isInside && isInsideRun && execution.value.isReplaying }
-
-    /// True in a task of the run. A function that is `@concurrent` then runs on the run's executor, on the loop.
-    var isInsideRun: Bool {
-        withUnsafeCurrentTask { task in task?.unownedTaskExecutor == run.asUnownedTaskExecutor() }
-    }
-
-    /// False in a task of the run while it executes on an actor with its own thread.
-    var isOnLoop: Bool { run.scheduler.loop.isIsolatingCurrentContext() != false }
-
-    func enter(_ kind: HistoryEventKind, _ key: String) throws -> RunExecution {
-        // A step on other threads is inside of the run, too, though not on its executor.
-        if let scope = StepScope.current, scope.run === run, scope.isCurrentTaskInside {
-            throw WorkflowMisuse.insideStep
-        }
-        guard isInsideRun else {
-            // Often nobody awaits the task that made the call, and nobody sees the error.
-            run.scheduler.loop.start { [execution] in
-                execution.value.runtime.reportMisuse(execution.value.id, kind, key, .outsideOfRun)
-            }
-            throw WorkflowMisuse.outsideOfRun
-        }
-        guard execution.value.isRunning, !Task.isCancelled, !execution.value.isCallerCancelled else {
-            throw CancellationError()
-        }
-        return execution.value
-    }
-
-    /// - Parameter bind: for a step with a compensation, which outlasts the cancellation of its task. It is called with the
-    ///   step's idempotency key before the step begins.
-    /// - Parameter undoneKey: for that compensation: the same key.
-    func recorded<Value: Codable & Sendable>(
-        _ kind: CheckpointKind, _ key: String, bind: ((String) -> Void)? = nil, undoneKey: String = "",
-        _ produce: (RunExecution, UInt32) async throws -> Outcome
-    ) async throws -> Value {
-        let execution = try enter(HistoryEventKind(kind), key)
-        let position = try execution.claim(HistoryEventKind(kind), key)
-        bind?(StepKeys(execution.run)[position])
-        if !execution.isRecorded(position) {
-            if execution.unrecordedMarker != nil {
-                // A bound step gets a record in any case. Its body does not begin in a cancelled task.
-                do { try await execution.waitForMarkers() } catch { if bind == nil { throw error } }
-            }
-            if let saga = WorkflowSaga.undone { try await execution.withdraw(saga.delegatedPositions) }
-            try await execution.proposeOutcome(
-                kind, key, at: position, isBound: bind != nil, undoneKey: undoneKey, produce)
-        }
-        let record = try await execution.record(at: position, outlastsTask: bind != nil)
-        guard record.failure.isEmpty, let value = record.value else {
-            if execution.isCallerCancelled || bind != nil && Task.isCancelled { throw CancellationError() }
-            throw execution.error(in: record.value)
-                ?? StepFailed(step: key, attempts: record.attempt, message: record.failure)
-        }
-        do {
-            return try JSON.decode(Value.self, value)
-        } catch {
-            execution.stall(
-                .nonDeterminism,
-                " at position \(position): the value recorded for the \(record.kind) "
-                    + "\"\(key)\" does not fit the code: \(JSON.explain(error))")
-            throw CancellationError()
-        }
-    }
-
-    /// Computes something on the loop, as the body of a step that is not tried again.
-    private func once(
-        _ name: String, _ execution: RunExecution, _ position: UInt32, _ compute: @Sendable () throws -> Payload
-    ) async throws -> Outcome {
-        try await execution.attempts(of: name, .none, at: position, isStep: false) { token in
-            try await execution.perform({ _ in try compute() }, token, of: name, on: .eventLoop)
-        }
-    }
-}
-
-/// Decodes from anything: what a step without a result recorded is of no interest.
-struct Nothing: Codable {
-    init(from decoder: any Decoder) {}
+    public var isReplaying: Bool { ownExecution?.calls.isReplaying ?? false }
 }
 
 /// A value that a run carries along. Each change is a checkpoint of its own.

@@ -11,6 +11,9 @@ struct WorkflowDefinition: Sendable {
     var onMaxAttempts: OnMaxAttempts?
     /// Why its choice cannot be read. Nil: it can.
     var mistake: String?
+    var isStrict = false
+    /// Nil for a function.
+    var swiftType: (any Workflow.Type)?
 }
 
 /// The workflows that a node can execute.
@@ -22,6 +25,11 @@ public struct WorkflowRegistry: Sendable {
 
     /// Takes the lines of `WorkflowContext.log`.
     private(set) var logger = RaftoralLogger.silent
+
+    /// Nil: nothing remembers a run that stops the node.
+    package var fatalRuns: FatalRuns?
+    /// Why no node may start with these workflows. Nil: it may.
+    package private(set) var conflict: String?
 
     public init() {}
 
@@ -42,7 +50,7 @@ public struct WorkflowRegistry: Sendable {
         _ body: @escaping @Sendable (WorkflowContext, Input) async throws -> Output
     ) {
         register(type, version) { context, input in
-            try JSON.encode(try await body(context, try JSON.input(input, of: type, version)))
+            try context.values.encode(try await body(context, try context.input(input)))
         }
     }
 
@@ -52,20 +60,27 @@ public struct WorkflowRegistry: Sendable {
         _ body: @escaping @Sendable (WorkflowContext, Input) async throws -> Void
     ) {
         register(type, version) { context, input in
-            try await body(context, try JSON.input(input, of: type, version))
+            try await body(context, try context.input(input))
             return .null
         }
     }
 
-    /// Registers a workflow that is a type.
+    /// Registers a workflow that is a type. A node does not start with two different types of one name and version.
     public mutating func register<W: Workflow>(_ workflow: W) {
         let (type, version) = (W.workflowType, W.version)
+        if let other = definitions[type]?[version]?.swiftType, other != W.self {
+            conflict =
+                "\(String(reflecting: other)) and \(String(reflecting: W.self)) are both registered as workflow \"\(type)\" "
+                + "version \(version): give one of them another `workflowType` or `version`"
+        }
         definitions[type, default: [:]][version] = WorkflowDefinition(
             body: { context, input in
-                try JSON.encode(
-                    try await workflow.run(try JSON.input(input, of: type, version), TypedWorkflowContext<W>(context)))
+                let output = try await workflow.run(try context.input(input), TypedWorkflowContext<W>(context))
+                return try context.stored(output, as: "the run's result")
             },
-            errors: TypedErrors(W.Failure.self), onMaxAttempts: W.choice, mistake: W.mistakeInChoice)
+            errors: TypedErrors(W.Failure.self), onMaxAttempts: W.choice, mistake: W.mistakeInChoice,
+            isStrict: W.isStrict,
+            swiftType: W.self)
     }
 
     public var types: [String] { definitions.keys.ordered() }
@@ -76,6 +91,8 @@ public struct WorkflowRegistry: Sendable {
 
     /// The highest version that is registered; nil when the type is not.
     public func highestVersion(of type: String) -> UInt32? { definitions[type]?.keys.max() }
+
+    package func versions(of type: String) -> [UInt32] { definitions[type]?.keys.ordered() ?? [] }
 
     func definition(type: String, version: UInt32) -> WorkflowDefinition? { definitions[type]?[version] }
 
@@ -120,16 +137,6 @@ package enum JSON {
             number = number * 10 + Int(byte - UInt8(ascii: "0"))
         }
         return number
-    }
-
-    /// No bytes at all stand for `null`.
-    static func input<Value: Decodable>(_ payload: Payload, of type: String, _ version: UInt32) throws -> Value {
-        do {
-            return try decode(Value.self, payload.data.isEmpty ? .null : payload)
-        } catch {
-            throw WorkflowFailure(
-                unfit: "the input does not fit workflow \"\(type)\" version \(version): \(explain(error))")
-        }
     }
 
     package static func explain(_ error: any Error) -> String {

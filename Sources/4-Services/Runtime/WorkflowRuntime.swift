@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralMessages
 import RaftoralModel
+import Synchronization
 
 /// What became of a proposal.
 public enum ProposalOutcome: Equatable, Sendable {
@@ -45,13 +46,18 @@ public final class WorkflowRuntime {
     private var executions: [RunID: RunExecution] = [:]
     private var queue: Deque<RunID> = []
     private var queued: Set<RunID> = []
-    private var unregistered: Set<RunID> = []
+    /// The runs whose code this node lacks.
+    package private(set) var unregistered = UnregisteredRuns()
+    /// Runs that were parked while a task was awaiting an actor. They stay until it has come back again.
+    private var awaitingActors: Set<RunID> = []
     /// Executions that only waited for the cluster when they were last looked at.
     private var resting = ChunkedSortedSet<RunID>()
     /// Runs whose place went to another run while they only wait.
     private var parked = ChunkedSortedSet<RunID>()
     /// For runs that will execute here: what is known about `RunExecution.executedIndex`. 0: their history has all that was done.
     private var executedIndexes: [RunID: LogIndex] = [:]
+    /// The same for executions that a snapshot has ended during a step, in the same epoch.
+    private var interrupted: [RunID: LogIndex] = [:]
     private var isFetching = false
 
     /// Hears of what only this node can tell: why a run does not advance here.
@@ -72,6 +78,9 @@ public final class WorkflowRuntime {
     package var isFrozen: (RunID) -> Bool = { _ in false }
     /// Whether the cluster has the protocol level at which steps can pause.
     package var pausesSteps: () -> Bool = { true }
+    package var choiceOfNamespace: (RunID) -> OnMaxAttempts? = { _ in nil }
+    /// A run that has stopped this node is not executed again.
+    package var isBarred: (WorkflowRun) -> Bool = { _ in false }
     /// Set: the code is only checked against what is recorded. Hears of each rest of an execution.
     var onRest: ((RunExecution) -> Void)?
     /// Executions that wait for other runs. They hold no place: those runs may need it.
@@ -97,7 +106,9 @@ public final class WorkflowRuntime {
         ownLimits = limits
         self.propose = propose
         self.stepExecutor = stepExecutor
-        scheduler = RunScheduler(loop: executor, logger: registry.logger, jobCountPerTurnMax: limits.jobCountPerTurnMax)
+        scheduler = RunScheduler(
+            loop: executor, logger: registry.logger, fatalRuns: registry.fatalRuns,
+            jobCountPerTurnMax: limits.jobCountPerTurnMax)
     }
 
     /// The machine refuses what is above its own, once it has any.
@@ -141,7 +152,7 @@ public final class WorkflowRuntime {
         startQueued()
     }
 
-    /// Takes up the runs that were passed over while a split had frozen them. Parked ones stay parked.
+    /// Takes up the runs that were passed over while a split had frozen them, or they were barred. Parked ones stay parked.
     package func resumePassedOver() {
         guard !isStopped else { return }
         for run in runs.runs(ownedBy: node, incarnation)
@@ -152,7 +163,9 @@ public final class WorkflowRuntime {
     /// Other runs take the place of those so far: the group's snapshot came from another node.
     public func replace(_ runs: any FunctionRuns) {
         // An execution has read from the machine that goes; replay on the new one brings it to the same place.
+        let interrupted = executions.compactMapValues { $0.unfinishedWorkCount > 0 ? max(1, $0.deliveredIndex) : nil }
         dropAll()
+        self.interrupted = interrupted
         self.runs = runs
         resume()
     }
@@ -160,8 +173,8 @@ public final class WorkflowRuntime {
     /// Registers more workflows; runs that waited for them start.
     public func register(_ change: (inout WorkflowRegistry) -> Void) {
         change(&registry)
-        let waiting = unregistered.ordered()
-        unregistered.removeAll()
+        let waiting = unregistered.runs { _, _ in true }
+        unregistered = UnregisteredRuns()
         for id in waiting {
             if let run = runs.run(id), registry.definition(type: run.type, version: run.version) != nil {
                 onTrouble?(run, RunTrouble.noPosition, nil)
@@ -177,11 +190,27 @@ public final class WorkflowRuntime {
         dropAll()
     }
 
+    /// From now on no attempt begins. True when those that have begun have ended, and are recorded.
+    package func finishSteps() -> Bool {
+        scheduler.isFinishing.store(true, ordering: .relaxed)
+        return executions.values.allSatisfy { $0.unfinishedWorkCount == 0 && $0.retries.isEmpty }
+    }
+
+    /// The idempotency key of the step that this node has begun last, unless it has a record.
+    package func keyOfRunningStep(of id: RunID) -> String? {
+        guard let run = executions[id]?.run, let step = executions[id]?.lastStep, !run.hasRecord(at: step.position)
+        else {
+            return nil
+        }
+        return StepKeys(run)[step.position, number: step.keyNumber]
+    }
+
     private func dropAll() {
         for run in executions.keys.ordered() { drop(run) }
         queue.removeAll()
         queued.removeAll()
-        unregistered.removeAll()
+        unregistered = UnregisteredRuns()
+        awaitingActors.removeAll()
         parked = ChunkedSortedSet()
         executedIndexes.removeAll()
     }
@@ -218,6 +247,7 @@ public final class WorkflowRuntime {
         }
         unregistered.remove(id)
         if run == nil {
+            awaitingActors.remove(id)
             executedIndexes[id] = nil
         } else if parked.contains(id) {
             executedIndexes[id] = 0
@@ -242,9 +272,9 @@ public final class WorkflowRuntime {
             guard !runs.needsFetch(id) else { return fetchQueued() }
             queue.removeFirst()
             queued.remove(id)
-            guard let run = runs.run(id), isMine(run), executions[id] == nil else { continue }
+            guard let run = runs.run(id), isMine(run), executions[id] == nil, !isBarred(run) else { continue }
             guard let definition = registry.definition(type: run.type, version: run.version) else {
-                unregistered.insert(id)
+                unregistered.insert(run)
                 if let reason = waitingReason(of: id) {
                     log(id, reason)
                     onTrouble?(run, RunTrouble.noPosition, RunTrouble(message: reason))
@@ -265,7 +295,9 @@ public final class WorkflowRuntime {
     private func takeExecutedIndex(of run: WorkflowRun) -> LogIndex? {
         let known = executedIndexes.removeValue(forKey: run.id)
         // Other code comes only with another owner or incarnation.
-        guard run.epoch > 1, known != 0 else { return nil }
+        guard run.epoch.rawValue > run.unexecutedEpoch.rawValue &+ 1, known != 0 else {
+            return interrupted.removeValue(forKey: run.id)
+        }
         return known ?? run.records.reduce(run.cancelIndex) { max($0, $1.index) }
     }
 
@@ -280,7 +312,7 @@ public final class WorkflowRuntime {
         if executions.count - waitingForRuns.count < max(1, limits.executingRunCountMax) { return true }
         while let id = resting.first {
             resting.remove(id)
-            guard executions[id]?.onlyWaits == true else { continue }
+            guard executions[id]?.onlyWaits == true, !awaitingActors.contains(id) else { continue }
             park(id)
             return true
         }
@@ -296,7 +328,7 @@ public final class WorkflowRuntime {
     /// The run is to leave memory. False: it executes, and has to stay.
     public func release(_ id: RunID) -> Bool {
         guard let execution = executions[id] else { return true }
-        if execution.onlyWaits { park(id) }
+        if execution.onlyWaits, !awaitingActors.contains(id) { park(id) }
         return executions[id] == nil
     }
 
@@ -312,6 +344,18 @@ public final class WorkflowRuntime {
     func rested(_ execution: RunExecution) {
         guard executions[execution.id] === execution else { return }
         resting.insert(execution.id)
+        startQueued()
+    }
+
+    /// Nothing shows that a task awaits an actor, so its run may have been parked with work to do.
+    func didReturnFromActor(_ execution: RunExecution) {
+        if executions[execution.id] === execution {
+            awaitingActors.remove(execution.id)
+            return
+        }
+        guard parked.contains(execution.id) else { return }
+        awaitingActors.insert(execution.id)
+        reconcile(execution.id)
         startQueued()
     }
 

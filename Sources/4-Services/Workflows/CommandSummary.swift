@@ -133,7 +133,7 @@ package struct CommandSummary {
         case .returnWorkflowTask, .returnActivity, .reclaimTask, .adoptFunctions, .resetPiece, .raiseLevel,
             .announceQuery, .park, .timeZone, .putEndpoint, .endNexusAttempt, .completeOperation,
             .resendCallbacks,
-            .admit, .endCount, .batchStep, .reportTrouble:
+            .admit, .endCount, .batchStep, .reportTrouble, .announceCode:
             concerns(LogIndex?.none)
         }
     }

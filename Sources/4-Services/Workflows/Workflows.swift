@@ -26,7 +26,6 @@ package final class Workflows: GroupService {
     /// On the leader: the queues of which any shard has running activities.
     package var foreignBusyQueues: [PolledQueue] = []
     private var timeGaps = TimeGaps()
-    let registry: WorkflowRegistry
     let ownership: RunOwnership
     private let deadlines: RunDeadlines
     private var jobs: [any GroupService]
@@ -39,7 +38,7 @@ package final class Workflows: GroupService {
             { $4() }
 
     package init(_ group: any Group, _ machine: EngineMachine, registry: WorkflowRegistry) {
-        (self.group, node, self.machine, self.registry) = (group, group.node, machine, registry)
+        (self.group, node, self.machine) = (group, group.node, machine)
         runs = Runs(group, machine)
         dispatcher = TaskDispatcher(group, machine)
         ownership = RunOwnership(group, machine, registry: registry)
@@ -187,8 +186,7 @@ package final class Workflows: GroupService {
         return true
     }
 
-    /// The newest one of a Swift workflow that this node has.
-    package func highestVersion(of type: String) -> UInt32? { registry.highestVersion(of: type) }
+    package var hosts: CodeHosts { ownership.hosts }
 
     // MARK: - Following the group
 
@@ -252,6 +250,9 @@ package final class Workflows: GroupService {
         timeGaps.follow(group)
         for job in jobs { job.reconcile(now: now) }
     }
+
+    /// Without a leader, no result could be recorded.
+    package func finishWork() -> Bool { ownership.runtime.finishSteps() || group.leader == .none }
 
     package func drain() {
         runs.waiters.failAll()

@@ -34,7 +34,7 @@ public final class ClusterNode: WorkflowClient {
     ///   - adminAddress: where to serve metrics, health and state over HTTP/1.1; nil: nowhere.
     ///   - log: takes the lines of the node and of `WorkflowContext.log`.
     ///   - codec: for the workflows, and for the calls of the node.
-    ///   - workflows: those that this node can execute. Name the same ones on all nodes.
+    ///   - workflows: those that this node can execute. It gets runs of no others.
     @_disfavoredOverload
     public init(
         _ configuration: NodeConfiguration, adminAddress: HostPort? = nil, security: SecurityFiles = SecurityFiles(),
@@ -76,7 +76,7 @@ public final class ClusterNode: WorkflowClient {
         } onCancel: {
             stop()
         }
-        await started.shutdown()
+        await started.shutdown(grace: .milliseconds(configuration.limits.node.shutdownGraceMilliseconds))
         await thread.end()
         if let reason { throw reason }
     }

@@ -75,6 +75,6 @@ private final class ThreadStart {
             _ = write(file, name, min(15, name.utf8.count))
             close(file)
         }
-        body()
+        TrapNote.withSignalStack(body)
     }
 }

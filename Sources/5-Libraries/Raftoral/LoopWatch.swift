@@ -3,7 +3,7 @@ import RaftoralRuntime
 import RaftoralTelemetry
 
 /// Watches from another thread for workflow code that blocks the loop. Says which, while it still does, and speaks for the
-/// node meanwhile.
+/// node meanwhile. If the node ends in that time, its next start finds the run marked.
 final class LoopWatch: Sendable {
     private let task: Task<Void, Never>
 
@@ -16,15 +16,19 @@ final class LoopWatch: Sendable {
         let pause = Duration.milliseconds(Int64(clamping: limits.reactor.blockedLoopReportMilliseconds))
         // In time for the first sign to arrive before the others give the node up.
         let silence = Duration.milliseconds(Int64(clamping: limits.node.ownerFailureMilliseconds)) / 4
+        let fatal = Duration.milliseconds(Int64(clamping: limits.node.blockingRunMilliseconds))
         let interval = min(reported, silence) / 2
         task = Task.detached {
             var seen: (piece: UInt64, since: ContinuousClock.Instant)?
             var quietUntil = ContinuousClock.now
             var spokenFor: UInt64?
+            var blamed: LoopOccupant?
             while !Task.isCancelled {
                 try? await Task.sleep(for: interval)
                 let now = ContinuousClock.now
-                guard let found = occupant() else {
+                let present = occupant()
+                if blamed?.piece != present?.piece { blamed.take()?.forgive() }
+                guard let found = present else {
                     seen = nil
                     continue
                 }
@@ -33,6 +37,10 @@ final class LoopWatch: Sendable {
                     continue
                 }
                 let time = now - before.since
+                if time >= fatal, blamed == nil {
+                    blamed = found
+                    found.blame()
+                }
                 if time >= silence, spokenFor != found.piece {
                     spokenFor = found.piece
                     Task.detached { await signs.send { occupant()?.piece == found.piece } }

@@ -69,8 +69,7 @@ public final class RunningNode: WorkflowClient {
     ///   - files: of TLS and access; none: cleartext, and everybody may do everything. Changes of the files count
     ///     within seconds.
     ///   - log: takes the lines of the node and of `WorkflowContext.log`.
-    ///   - register: puts in the workflows that this node can execute. A run of a workflow that a node does not know
-    ///     waits there; so register the same ones on all nodes.
+    ///   - register: puts in the workflows that this node can execute. It gets runs of no others.
     ///   - onStop: called on the loop when the node stops by itself: removed from the cluster, or its disk failed.
     ///   - report: called on the loop with what happens while the node starts.
     ///   - onAdminListening: called on the loop with the address of the admin server, which answers while the node starts.
@@ -102,6 +101,7 @@ public final class RunningNode: WorkflowClient {
     ) async throws -> RunningNode {
         var registry = WorkflowRegistry()
         try register(&registry)
+        registry.fatalRuns = FatalRuns(disk: disk, directory: configuration.dataDirectory)
         let workflows = registry
         try configuration.prepareOutsideCalls()
         if let warning = MemoryLimit.ofProcess.warning(about: configuration.limits) {

@@ -46,6 +46,7 @@ extension WorkflowClient {
         _ workflow: W.Type, _ input: W.Input, id: String = "", requestID: String = "",
         ifRunning existing: ExistingRun = .fail, options: StartOptions = StartOptions()
     ) async throws(WorkflowCallError) -> StartedWorkflow<W> {
+        try requireExact(input, for: W.self, "the input")
         let request = StartWorkflowRequest(
             workflowID: id, type: W.workflowType, version: W.version, input: try encode(input, "the input"),
             requestID: requestID,
@@ -111,6 +112,7 @@ public struct StartedWorkflow<W: Workflow>: Sendable {
 
     /// Sends a signal to the run, which receives it when it waits for the next one of this name.
     public func send<Value>(_ signal: WorkflowSignal<Value>, _ value: Value) async throws(WorkflowCallError) {
+        try client.requireExact(value, for: W.self, "the signal")
         try await handle.send(signal, value)
     }
 
@@ -120,7 +122,10 @@ public struct StartedWorkflow<W: Workflow>: Sendable {
         _ update: UpdateDefinition<Input, Output>, _ input: Input
     ) async throws(WorkflowRunError<W.Failure>) -> Output {
         let payload: Payload
-        do { payload = try client.encode(input, "the update's input") } catch { throw .call(error) }
+        do {
+            try client.requireExact(input, for: W.self, "the update's input")
+            payload = try client.encode(input, "the update's input")
+        } catch { throw .call(error) }
         let request = UpdateWorkflowRequest(
             workflowID: handle.workflowID, runID: handle.runID, name: update.name, input: payload)
         let answer: UpdateWorkflowResponse

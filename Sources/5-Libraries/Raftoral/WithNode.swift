@@ -12,7 +12,7 @@ import RaftoralTelemetry
 /// ```
 ///
 /// - Parameters:
-///   - workflows: those that this node can execute. Name the same ones on all nodes.
+///   - workflows: those that this node can execute. It gets runs of no others.
 ///   - codec: for the workflows, and for the calls of the node.
 ///   - adminAddress: where to serve metrics, health and state over HTTP/1.1; nil: nowhere.
 ///   - log: takes the lines of the node and of `WorkflowContext.log`.
@@ -41,7 +41,7 @@ func runNode<Output>(
         }
         let outcome: Result<Output, any Error>
         do { outcome = .success(try await body(node)) } catch { outcome = .failure(error) }
-        await node.shutdown()
+        await node.shutdown(grace: .milliseconds(configuration.limits.node.shutdownGraceMilliseconds))
         return try outcome.get()
     }
 }

@@ -139,6 +139,12 @@ extension WorkflowClient {
         } catch { throw .unreadable("\(name()): \(error)") }
     }
 
+    /// A strict workflow gets no value that would reach it changed.
+    func requireExact<W: Workflow>(_ value: some Codable, for _: W.Type, _ name: String) throws(WorkflowCallError) {
+        guard W.isStrict else { return }
+        do { _ = try ValueEncoder.encodeExactly(value) } catch { throw .unreadable("\(name): \(error)") }
+    }
+
     /// No payload stands for `null`.
     func decode<Value: Decodable>(
         _ type: Value.Type, _ payload: Payload?, _ name: @autoclosure () -> String

@@ -46,25 +46,37 @@ public struct WorkflowHistory: Sendable {
     package func divergence(
         from registry: WorkflowRegistry, executor: any LoopExecutor, clock: any Environment.Clock
     ) async throws(WorkflowCallError) -> String? {
-        let records = try description.checkpoints.map { checkpoint throws(WorkflowCallError) in
-            guard let record = HistoryEvent(checkpoint) else {
-                throw .unreadable("a record of the unknown kind \"\(checkpoint.kind)\"")
-            }
-            return record
-        }
-        let start = Command.Start(
-            workflowID: workflowID, type: type, version: version, input: description.input ?? Payload(data: []),
-            trace: description.trace)
-        let replay = RunReplay(
-            start, as: runID, uuid: description.summary.runUUID, records: records, status: description.summary.status,
-            cancelIndex: description.cancelLogIndex, cancelReason: description.cancelReason, with: registry,
-            on: executor, clock)
+        let replay = RunReplay(try makeRun(), status: description.summary.status, with: registry, on: executor, clock)
         let outcome = await executor.outcome { completion in
             replay.start(completion)
             return { replay.cancel() }
         }
         guard case .diverges(let reason) = outcome else { return nil }
         return reason
+    }
+
+    /// The run as its owner sees it.
+    private func makeRun() throws(WorkflowCallError) -> WorkflowRun {
+        let start = Command.Start(
+            workflowID: workflowID, type: type, version: version, input: description.input ?? Payload(data: []),
+            trace: description.trace)
+        let run = WorkflowRun(start, ApplyContext(group: runID.group, index: runID.index, timeMilliseconds: 0))
+        run.uuid = description.summary.runUUID
+        run.namesCalls = description.namesCalls
+        run.cancelIndex = description.cancelLogIndex
+        run.cancelReason = description.cancelReason
+        // No body runs, so it does not matter which keys the repair has kept.
+        if description.isRepaired { run.keyOrigins = [.init(name: run.uuid, end: 0)] }
+        for checkpoint in description.checkpoints {
+            guard let record = HistoryEvent(checkpoint) else {
+                throw .unreadable("a record of the unknown kind \"\(checkpoint.kind)\"")
+            }
+            run.insert(record)
+        }
+        for step in description.openSteps.compactMap(HistoryEvent.init) {
+            run.openSteps[step.position] = OpenStep(name: step.key, call: step.call, index: step.index)
+        }
+        return run
     }
 }
 
@@ -76,8 +88,10 @@ extension HistoryEvent {
         self.init(
             position: checkpoint.position, kind: kind, key: checkpoint.key, value: checkpoint.value,
             failure: checkpoint.failure, attempt: checkpoint.attempt, epoch: checkpoint.epoch,
-            index: checkpoint.logIndex, timeMilliseconds: checkpoint.recordedMilliseconds, fireAtMilliseconds: 0,
+            index: checkpoint.logIndex, timeMilliseconds: checkpoint.recordedMilliseconds,
+            fireAtMilliseconds: checkpoint.recordedMilliseconds &+ checkpoint.durationMilliseconds,
             isPending: checkpoint.isPending)
+        call = CallMarks(text: checkpoint.marks, id: checkpoint.id) ?? CallMarks()
     }
 }
 
@@ -101,6 +115,16 @@ private struct Recorded: Decodable {
         var attempt: UInt32
         var logIndex: UInt64
         var isPending: Bool?
+        var id: String?
+        var marks: String?
+        var durationMilliseconds: Int64?
+
+        var summary: CheckpointSummary {
+            CheckpointSummary(
+                position: position, key: key, kind: kind, value: value.map { Payload(data: Array($0.utf8)) },
+                failure: failure, attempt: attempt, logIndex: LogIndex(logIndex), isPending: isPending ?? false,
+                id: id ?? "", marks: marks ?? "", durationMilliseconds: durationMilliseconds ?? 0)
+        }
     }
 
     var summary: Summary
@@ -108,6 +132,9 @@ private struct Recorded: Decodable {
     var checkpoints: [Checkpoint]
     var cancelLogIndex: UInt64?
     var cancelReason: String?
+    var namesCalls: Bool?
+    var openSteps: [Checkpoint]?
+    var isRepaired: Bool?
 
     var description: DescribeWorkflowResponse {
         get throws {
@@ -119,13 +146,10 @@ private struct Recorded: Decodable {
                     workflowID: summary.workflowID, runID: run, type: summary.type, version: summary.version,
                     status: status, runUUID: summary.runUUID ?? ""),
                 input: input.map { Payload(data: Array($0.utf8)) },
-                checkpoints: checkpoints.map {
-                    CheckpointSummary(
-                        position: $0.position, key: $0.key, kind: $0.kind,
-                        value: $0.value.map { Payload(data: Array($0.utf8)) }, failure: $0.failure,
-                        attempt: $0.attempt, logIndex: LogIndex($0.logIndex), isPending: $0.isPending ?? false)
-                },
-                cancelLogIndex: LogIndex(cancelLogIndex ?? 0), cancelReason: cancelReason ?? "")
+                checkpoints: checkpoints.map(\.summary),
+                cancelLogIndex: LogIndex(cancelLogIndex ?? 0), cancelReason: cancelReason ?? "",
+                namesCalls: namesCalls ?? false, openSteps: openSteps?.map(\.summary) ?? [],
+                isRepaired: isRepaired ?? false)
         }
     }
 }

@@ -412,6 +412,96 @@ void   raftoral__engine__machine_state__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__machine_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__registered_code__init
+                     (Raftoral__Engine__RegisteredCode         *message)
+{
+  static const Raftoral__Engine__RegisteredCode init_value = RAFTORAL__ENGINE__REGISTERED_CODE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__registered_code__get_packed_size
+                     (const Raftoral__Engine__RegisteredCode *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__registered_code__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__registered_code__pack
+                     (const Raftoral__Engine__RegisteredCode *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__registered_code__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__registered_code__pack_to_buffer
+                     (const Raftoral__Engine__RegisteredCode *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__registered_code__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__RegisteredCode *
+       raftoral__engine__registered_code__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__RegisteredCode *)
+     protobuf_c_message_unpack (&raftoral__engine__registered_code__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__registered_code__free_unpacked
+                     (Raftoral__Engine__RegisteredCode *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__registered_code__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__announce_code__init
+                     (Raftoral__Engine__AnnounceCode         *message)
+{
+  static const Raftoral__Engine__AnnounceCode init_value = RAFTORAL__ENGINE__ANNOUNCE_CODE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__announce_code__get_packed_size
+                     (const Raftoral__Engine__AnnounceCode *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__announce_code__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__announce_code__pack
+                     (const Raftoral__Engine__AnnounceCode *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__announce_code__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__announce_code__pack_to_buffer
+                     (const Raftoral__Engine__AnnounceCode *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__announce_code__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__AnnounceCode *
+       raftoral__engine__announce_code__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__AnnounceCode *)
+     protobuf_c_message_unpack (&raftoral__engine__announce_code__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__announce_code__free_unpacked
+                     (Raftoral__Engine__AnnounceCode *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__announce_code__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__split_group__init
                      (Raftoral__Engine__SplitGroup         *message)
 {
@@ -4009,6 +4099,51 @@ void   raftoral__engine__function_state__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__function_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__open_swift_step__init
+                     (Raftoral__Engine__OpenSwiftStep         *message)
+{
+  static const Raftoral__Engine__OpenSwiftStep init_value = RAFTORAL__ENGINE__OPEN_SWIFT_STEP__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__open_swift_step__get_packed_size
+                     (const Raftoral__Engine__OpenSwiftStep *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__open_swift_step__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__open_swift_step__pack
+                     (const Raftoral__Engine__OpenSwiftStep *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__open_swift_step__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__open_swift_step__pack_to_buffer
+                     (const Raftoral__Engine__OpenSwiftStep *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__open_swift_step__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__OpenSwiftStep *
+       raftoral__engine__open_swift_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__OpenSwiftStep *)
+     protobuf_c_message_unpack (&raftoral__engine__open_swift_step__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__open_swift_step__free_unpacked
+                     (Raftoral__Engine__OpenSwiftStep *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__open_swift_step__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__swift_pause__init
                      (Raftoral__Engine__SwiftPause         *message)
 {
@@ -5269,7 +5404,7 @@ void   raftoral__engine__answer_step__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[89] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[90] =
 {
   {
     "start",
@@ -6339,6 +6474,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "announce_code",
+    540,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, announce_code),
+    &raftoral__engine__announce_code__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -6347,6 +6494,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   12,   /* field[12] = advance */
   35,   /* field[35] = advance_schedule */
   79,   /* field[79] = allot */
+  89,   /* field[89] = announce_code */
   25,   /* field[25] = announce_query */
   76,   /* field[76] = answer_messages */
   87,   /* field[87] = answer_step */
@@ -6431,7 +6579,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[21 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[22 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -6454,7 +6602,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 400, 80 },
   { 500, 87 },
   { 520, 88 },
-  { 0, 89 }
+  { 540, 89 },
+  { 0, 90 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -6464,10 +6613,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  89,
+  90,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  21,  raftoral__engine__execution_command__number_ranges,
+  22,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -7132,7 +7281,7 @@ const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor =
   (ProtobufCMessageInit) raftoral__engine__announce_query__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[12] =
+static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[13] =
 {
   {
     "level",
@@ -7278,8 +7427,21 @@ static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "catalog",
+    540,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__MachineState, n_catalog),
+    offsetof(Raftoral__Engine__MachineState, catalog),
+    &raftoral__engine__registered_code__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__machine_state__field_indices_by_name[] = {
+  12,   /* field[12] = catalog */
   9,   /* field[9] = closed_group_ids */
   10,   /* field[10] = doubted_index */
   1,   /* field[1] = highest_namespace */
@@ -7293,14 +7455,15 @@ static const unsigned raftoral__engine__machine_state__field_indices_by_name[] =
   11,   /* field[11] = stopped_milliseconds */
   7,   /* field[7] = watermark_milliseconds */
 };
-static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[5 + 1] =
+static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[6 + 1] =
 {
   { 1, 0 },
   { 4, 1 },
   { 210, 4 },
   { 310, 7 },
   { 403, 10 },
-  { 0, 12 }
+  { 540, 12 },
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
 {
@@ -7310,11 +7473,126 @@ const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
   "Raftoral__Engine__MachineState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MachineState),
-  12,
+  13,
   raftoral__engine__machine_state__field_descriptors,
   raftoral__engine__machine_state__field_indices_by_name,
-  5,  raftoral__engine__machine_state__number_ranges,
+  6,  raftoral__engine__machine_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__machine_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__registered_code__field_descriptors[3] =
+{
+  {
+    "type",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisteredCode, type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisteredCode, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "hosts",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__Engine__RegisteredCode, n_hosts),
+    offsetof(Raftoral__Engine__RegisteredCode, hosts),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__registered_code__field_indices_by_name[] = {
+  2,   /* field[2] = hosts */
+  0,   /* field[0] = type */
+  1,   /* field[1] = version */
+};
+static const ProtobufCIntRange raftoral__engine__registered_code__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__registered_code__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.RegisteredCode",
+  "RegisteredCode",
+  "Raftoral__Engine__RegisteredCode",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__RegisteredCode),
+  3,
+  raftoral__engine__registered_code__field_descriptors,
+  raftoral__engine__registered_code__field_indices_by_name,
+  1,  raftoral__engine__registered_code__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__registered_code__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__announce_code__field_descriptors[2] =
+{
+  {
+    "owner",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AnnounceCode, owner),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflows",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__AnnounceCode, n_workflows),
+    offsetof(Raftoral__Engine__AnnounceCode, workflows),
+    &raftoral__engine__registered_code__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__announce_code__field_indices_by_name[] = {
+  0,   /* field[0] = owner */
+  1,   /* field[1] = workflows */
+};
+static const ProtobufCIntRange raftoral__engine__announce_code__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__announce_code__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.AnnounceCode",
+  "AnnounceCode",
+  "Raftoral__Engine__AnnounceCode",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__AnnounceCode),
+  2,
+  raftoral__engine__announce_code__field_descriptors,
+  raftoral__engine__announce_code__field_indices_by_name,
+  1,  raftoral__engine__announce_code__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__announce_code__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__split_group__field_descriptors[3] =
@@ -11939,7 +12217,7 @@ const ProtobufCMessageDescriptor raftoral__engine__dismiss_failure__descriptor =
   (ProtobufCMessageInit) raftoral__engine__dismiss_failure__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__origin__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__engine__origin__field_descriptors[4] =
 {
   {
     "run_id",
@@ -11965,15 +12243,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__origin__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "key_numbers",
+    540,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_FIXED64,
+    offsetof(Raftoral__Engine__Origin, n_key_numbers),
+    offsetof(Raftoral__Engine__Origin, key_numbers),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "keeps_listed",
+    541,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Origin, keeps_listed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__origin__field_indices_by_name[] = {
   1,   /* field[1] = end */
+  3,   /* field[3] = keeps_listed */
+  2,   /* field[2] = key_numbers */
   0,   /* field[0] = run_id */
 };
-static const ProtobufCIntRange raftoral__engine__origin__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__origin__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 540, 2 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__origin__descriptor =
 {
@@ -11983,10 +12288,10 @@ const ProtobufCMessageDescriptor raftoral__engine__origin__descriptor =
   "Raftoral__Engine__Origin",
   "raftoral.engine",
   sizeof(Raftoral__Engine__Origin),
-  2,
+  4,
   raftoral__engine__origin__field_descriptors,
   raftoral__engine__origin__field_indices_by_name,
-  1,  raftoral__engine__origin__number_ranges,
+  2,  raftoral__engine__origin__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__origin__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -13721,7 +14026,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[77] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[78] =
 {
   {
     "run_id",
@@ -14647,6 +14952,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "open_swift_steps",
+    541,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, n_open_swift_steps),
+    offsetof(Raftoral__Engine__ExecutionState, open_swift_steps),
+    &raftoral__engine__open_swift_step__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -14691,6 +15008,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   50,   /* field[50] = lingering_attempts */
   42,   /* field[42] = namespace */
   8,   /* field[8] = next_attempt */
+  77,   /* field[77] = open_swift_steps */
   56,   /* field[56] = operation */
   53,   /* field[53] = operations */
   67,   /* field[67] = origins */
@@ -14747,7 +15065,7 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 500, 73 },
   { 520, 74 },
   { 540, 76 },
-  { 0, 77 }
+  { 0, 78 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -14757,7 +15075,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  77,
+  78,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
   18,  raftoral__engine__execution_state__number_ranges,
@@ -15060,7 +15378,7 @@ const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor 
   (ProtobufCMessageInit) raftoral__engine__attached_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[12] =
+static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[16] =
 {
   {
     "version",
@@ -15206,6 +15524,54 @@ static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "names_calls",
+    542,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FunctionState, names_calls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unexecuted_epoch",
+    543,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FunctionState, unexecuted_epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "resumed_epoch",
+    544,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FunctionState, resumed_epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "resume_request_id",
+    545,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FunctionState, resume_request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__function_state__field_indices_by_name[] = {
   3,   /* field[3] = epoch */
@@ -15213,12 +15579,16 @@ static const unsigned raftoral__engine__function_state__field_indices_by_name[] 
   8,   /* field[8] = has_unique_keys */
   10,   /* field[10] = has_used_up_attempts */
   9,   /* field[9] = key_origins */
+  12,   /* field[12] = names_calls */
   1,   /* field[1] = owner */
   2,   /* field[2] = owner_incarnation */
   7,   /* field[7] = parked_event_count */
+  15,   /* field[15] = resume_request_id */
+  14,   /* field[14] = resumed_epoch */
   4,   /* field[4] = stalled */
   6,   /* field[6] = timeout_reason */
   5,   /* field[5] = trace */
+  13,   /* field[13] = unexecuted_epoch */
   0,   /* field[0] = version */
 };
 static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[4 + 1] =
@@ -15227,7 +15597,7 @@ static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[4
   { 130, 8 },
   { 400, 9 },
   { 540, 10 },
-  { 0, 12 }
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
 {
@@ -15237,11 +15607,127 @@ const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
   "Raftoral__Engine__FunctionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__FunctionState),
-  12,
+  16,
   raftoral__engine__function_state__field_descriptors,
   raftoral__engine__function_state__field_indices_by_name,
   4,  raftoral__engine__function_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__function_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__open_swift_step__field_descriptors[7] =
+{
+  {
+    "position",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__OpenSwiftStep, position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "name",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__OpenSwiftStep, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__OpenSwiftStep, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "marks",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__OpenSwiftStep, marks),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "announcement",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__OpenSwiftStep, announcement),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempt",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__OpenSwiftStep, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "started_index",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__OpenSwiftStep, started_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__open_swift_step__field_indices_by_name[] = {
+  4,   /* field[4] = announcement */
+  5,   /* field[5] = attempt */
+  2,   /* field[2] = id */
+  3,   /* field[3] = marks */
+  1,   /* field[1] = name */
+  0,   /* field[0] = position */
+  6,   /* field[6] = started_index */
+};
+static const ProtobufCIntRange raftoral__engine__open_swift_step__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__open_swift_step__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.OpenSwiftStep",
+  "OpenSwiftStep",
+  "Raftoral__Engine__OpenSwiftStep",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__OpenSwiftStep),
+  7,
+  raftoral__engine__open_swift_step__field_descriptors,
+  raftoral__engine__open_swift_step__field_indices_by_name,
+  1,  raftoral__engine__open_swift_step__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__open_swift_step__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__swift_pause__field_descriptors[4] =

@@ -4560,7 +4560,7 @@ const ProtobufCMessageDescriptor raftoral__plan_repair_request__descriptor =
   (ProtobufCMessageInit) raftoral__plan_repair_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[16] =
+static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[17] =
 {
   {
     "workflow_id",
@@ -4754,6 +4754,18 @@ static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[1
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "given_up_steps",
+    17,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__RepairPlan, n_given_up_steps),
+    offsetof(Raftoral__RepairPlan, given_up_steps),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__repair_plan__field_indices_by_name[] = {
   14,   /* field[14] = advice */
@@ -4762,6 +4774,7 @@ static const unsigned raftoral__repair_plan__field_indices_by_name[] = {
   10,   /* field[10] = changes */
   4,   /* field[4] = event_id */
   5,   /* field[5] = fault_event_id */
+  16,   /* field[16] = given_up_steps */
   13,   /* field[13] = is_accidental */
   7,   /* field[7] = kept_step_count */
   9,   /* field[9] = needs_repeats */
@@ -4776,7 +4789,7 @@ static const unsigned raftoral__repair_plan__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__repair_plan__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 16 }
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor raftoral__repair_plan__descriptor =
 {
@@ -4786,7 +4799,7 @@ const ProtobufCMessageDescriptor raftoral__repair_plan__descriptor =
   "Raftoral__RepairPlan",
   "raftoral",
   sizeof(Raftoral__RepairPlan),
-  16,
+  17,
   raftoral__repair_plan__field_descriptors,
   raftoral__repair_plan__field_indices_by_name,
   1,  raftoral__repair_plan__number_ranges,

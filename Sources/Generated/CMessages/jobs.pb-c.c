@@ -431,7 +431,7 @@ const ProtobufCMessageDescriptor raftoral__sync_batch_part_response__descriptor 
   (ProtobufCMessageInit) raftoral__sync_batch_part_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_descriptors[13] =
+static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_descriptors[14] =
 {
   {
     "namespace",
@@ -589,6 +589,18 @@ static const ProtobufCFieldDescriptor raftoral__examine_relative_request__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_for_restart",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExamineRelativeRequest, is_for_restart),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__examine_relative_request__field_indices_by_name[] = {
   5,   /* field[5] = allows_repeats */
@@ -596,6 +608,7 @@ static const unsigned raftoral__examine_relative_request__field_indices_by_name[
   11,   /* field[11] = filter */
   3,   /* field[3] = initiated_event_id */
   9,   /* field[9] = is_for_copy */
+  13,   /* field[13] = is_for_restart */
   4,   /* field[4] = level */
   0,   /* field[0] = namespace */
   12,   /* field[12] = only_compensates */
@@ -608,7 +621,7 @@ static const unsigned raftoral__examine_relative_request__field_indices_by_name[
 static const ProtobufCIntRange raftoral__examine_relative_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 13 }
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor raftoral__examine_relative_request__descriptor =
 {
@@ -618,7 +631,7 @@ const ProtobufCMessageDescriptor raftoral__examine_relative_request__descriptor 
   "Raftoral__ExamineRelativeRequest",
   "raftoral",
   sizeof(Raftoral__ExamineRelativeRequest),
-  13,
+  14,
   raftoral__examine_relative_request__field_descriptors,
   raftoral__examine_relative_request__field_indices_by_name,
   1,  raftoral__examine_relative_request__number_ranges,

@@ -2848,6 +2848,51 @@ void   raftoral__workflow_checkpoint__free_unpacked
   assert(message->base.descriptor == &raftoral__workflow_checkpoint__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__call_marks__init
+                     (Raftoral__CallMarks         *message)
+{
+  static const Raftoral__CallMarks init_value = RAFTORAL__CALL_MARKS__INIT;
+  *message = init_value;
+}
+size_t raftoral__call_marks__get_packed_size
+                     (const Raftoral__CallMarks *message)
+{
+  assert(message->base.descriptor == &raftoral__call_marks__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__call_marks__pack
+                     (const Raftoral__CallMarks *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__call_marks__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__call_marks__pack_to_buffer
+                     (const Raftoral__CallMarks *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__call_marks__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__CallMarks *
+       raftoral__call_marks__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__CallMarks *)
+     protobuf_c_message_unpack (&raftoral__call_marks__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__call_marks__free_unpacked
+                     (Raftoral__CallMarks *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__call_marks__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__step_exhaustion__init
                      (Raftoral__StepExhaustion         *message)
 {
@@ -12112,7 +12157,7 @@ const ProtobufCMessageDescriptor raftoral__next_run__descriptor =
   (ProtobufCMessageInit) raftoral__next_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[13] =
+static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[15] =
 {
   {
     "workflow_id",
@@ -12270,10 +12315,36 @@ static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "call",
+    543,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowCheckpoint, call),
+    &raftoral__call_marks__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "announcement",
+    544,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowCheckpoint, announcement),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_checkpoint__field_indices_by_name[] = {
+  14,   /* field[14] = announcement */
   7,   /* field[7] = attempt */
   9,   /* field[9] = begun_count */
+  13,   /* field[13] = call */
   4,   /* field[4] = epoch */
   10,   /* field[10] = exhaustion */
   8,   /* field[8] = failure */
@@ -12290,7 +12361,7 @@ static const ProtobufCIntRange raftoral__workflow_checkpoint__number_ranges[2 + 
 {
   { 1, 0 },
   { 540, 10 },
-  { 0, 13 }
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
 {
@@ -12300,11 +12371,88 @@ const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
   "Raftoral__WorkflowCheckpoint",
   "raftoral",
   sizeof(Raftoral__WorkflowCheckpoint),
-  13,
+  15,
   raftoral__workflow_checkpoint__field_descriptors,
   raftoral__workflow_checkpoint__field_indices_by_name,
   2,  raftoral__workflow_checkpoint__number_ranges,
   (ProtobufCMessageInit) raftoral__workflow_checkpoint__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__call_marks__field_descriptors[4] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallMarks, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "anchor",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallMarks, anchor),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "trait_bits",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallMarks, trait_bits),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key_number",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallMarks, key_number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__call_marks__field_indices_by_name[] = {
+  1,   /* field[1] = anchor */
+  0,   /* field[0] = id */
+  3,   /* field[3] = key_number */
+  2,   /* field[2] = trait_bits */
+};
+static const ProtobufCIntRange raftoral__call_marks__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__call_marks__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.CallMarks",
+  "CallMarks",
+  "Raftoral__CallMarks",
+  "raftoral",
+  sizeof(Raftoral__CallMarks),
+  4,
+  raftoral__call_marks__field_descriptors,
+  raftoral__call_marks__field_indices_by_name,
+  1,  raftoral__call_marks__number_ranges,
+  (ProtobufCMessageInit) raftoral__call_marks__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__step_exhaustion__field_descriptors[6] =
@@ -12410,7 +12558,7 @@ const ProtobufCMessageDescriptor raftoral__step_exhaustion__descriptor =
   (ProtobufCMessageInit) raftoral__step_exhaustion__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__owner_change__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__owner_change__field_descriptors[8] =
 {
   {
     "old_owner_node_id",
@@ -12496,9 +12644,22 @@ static const ProtobufCFieldDescriptor raftoral__owner_change__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_unexecuted",
+    540,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__OwnerChange, is_unexecuted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__owner_change__field_indices_by_name[] = {
   5,   /* field[5] = epoch */
+  7,   /* field[7] = is_unexecuted */
   6,   /* field[6] = new_owner_incarnation */
   1,   /* field[1] = new_owner_node_id */
   0,   /* field[0] = old_owner_node_id */
@@ -12506,10 +12667,11 @@ static const unsigned raftoral__owner_change__field_indices_by_name[] = {
   4,   /* field[4] = run_id */
   3,   /* field[3] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__owner_change__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__owner_change__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 540, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__owner_change__descriptor =
 {
@@ -12519,14 +12681,14 @@ const ProtobufCMessageDescriptor raftoral__owner_change__descriptor =
   "Raftoral__OwnerChange",
   "raftoral",
   sizeof(Raftoral__OwnerChange),
-  7,
+  8,
   raftoral__owner_change__field_descriptors,
   raftoral__owner_change__field_indices_by_name,
-  1,  raftoral__owner_change__number_ranges,
+  2,  raftoral__owner_change__number_ranges,
   (ProtobufCMessageInit) raftoral__owner_change__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__timer_start__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__timer_start__field_descriptors[7] =
 {
   {
     "workflow_id",
@@ -12600,8 +12762,21 @@ static const ProtobufCFieldDescriptor raftoral__timer_start__field_descriptors[6
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "call",
+    543,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TimerStart, call),
+    &raftoral__call_marks__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__timer_start__field_indices_by_name[] = {
+  6,   /* field[6] = call */
   5,   /* field[5] = duration_milliseconds */
   2,   /* field[2] = epoch */
   4,   /* field[4] = key */
@@ -12609,10 +12784,11 @@ static const unsigned raftoral__timer_start__field_indices_by_name[] = {
   1,   /* field[1] = run_id */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__timer_start__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__timer_start__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 543, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__timer_start__descriptor =
 {
@@ -12622,10 +12798,10 @@ const ProtobufCMessageDescriptor raftoral__timer_start__descriptor =
   "Raftoral__TimerStart",
   "raftoral",
   sizeof(Raftoral__TimerStart),
-  6,
+  7,
   raftoral__timer_start__field_descriptors,
   raftoral__timer_start__field_indices_by_name,
-  1,  raftoral__timer_start__number_ranges,
+  2,  raftoral__timer_start__number_ranges,
   (ProtobufCMessageInit) raftoral__timer_start__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -12680,7 +12856,7 @@ const ProtobufCMessageDescriptor raftoral__timer_fire__descriptor =
   (ProtobufCMessageInit) raftoral__timer_fire__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__signal_wait__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__signal_wait__field_descriptors[7] =
 {
   {
     "run_id",
@@ -12754,8 +12930,21 @@ static const ProtobufCFieldDescriptor raftoral__signal_wait__field_descriptors[6
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "call",
+    543,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SignalWait, call),
+    &raftoral__call_marks__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__signal_wait__field_indices_by_name[] = {
+  6,   /* field[6] = call */
   4,   /* field[4] = duration_milliseconds */
   1,   /* field[1] = epoch */
   5,   /* field[5] = is_update */
@@ -12763,10 +12952,11 @@ static const unsigned raftoral__signal_wait__field_indices_by_name[] = {
   2,   /* field[2] = position */
   0,   /* field[0] = run_id */
 };
-static const ProtobufCIntRange raftoral__signal_wait__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__signal_wait__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 543, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__signal_wait__descriptor =
 {
@@ -12776,14 +12966,14 @@ const ProtobufCMessageDescriptor raftoral__signal_wait__descriptor =
   "Raftoral__SignalWait",
   "raftoral",
   sizeof(Raftoral__SignalWait),
-  6,
+  7,
   raftoral__signal_wait__field_descriptors,
   raftoral__signal_wait__field_indices_by_name,
-  1,  raftoral__signal_wait__number_ranges,
+  2,  raftoral__signal_wait__number_ranges,
   (ProtobufCMessageInit) raftoral__signal_wait__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[20] =
+static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[21] =
 {
   {
     "run_id",
@@ -13025,12 +13215,25 @@ static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[20
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "call",
+    543,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Delegation, call),
+    &raftoral__call_marks__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__delegation__field_indices_by_name[] = {
   10,   /* field[10] = attempt_count_max */
   9,   /* field[9] = attempt_milliseconds */
   12,   /* field[12] = backoff_factor */
   13,   /* field[13] = backoff_milliseconds_max */
+  20,   /* field[20] = call */
   1,   /* field[1] = epoch */
   15,   /* field[15] = heartbeat_milliseconds */
   11,   /* field[11] = initial_backoff_milliseconds */
@@ -13048,12 +13251,13 @@ static const unsigned raftoral__delegation__field_indices_by_name[] = {
   18,   /* field[18] = withdraws */
   4,   /* field[4] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__delegation__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__delegation__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 420, 18 },
   { 540, 19 },
-  { 0, 20 }
+  { 543, 20 },
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor raftoral__delegation__descriptor =
 {
@@ -13063,10 +13267,10 @@ const ProtobufCMessageDescriptor raftoral__delegation__descriptor =
   "Raftoral__Delegation",
   "raftoral",
   sizeof(Raftoral__Delegation),
-  20,
+  21,
   raftoral__delegation__field_descriptors,
   raftoral__delegation__field_indices_by_name,
-  3,  raftoral__delegation__number_ranges,
+  4,  raftoral__delegation__number_ranges,
   (ProtobufCMessageInit) raftoral__delegation__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -14102,7 +14306,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_summary__descriptor =
   (ProtobufCMessageInit) raftoral__workflow_summary__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__checkpoint_summary__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__checkpoint_summary__field_descriptors[14] =
 {
   {
     "position",
@@ -14236,25 +14440,65 @@ static const ProtobufCFieldDescriptor raftoral__checkpoint_summary__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "id",
+    540,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CheckpointSummary, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "marks",
+    541,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CheckpointSummary, marks),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "duration_milliseconds",
+    542,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CheckpointSummary, duration_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__checkpoint_summary__field_indices_by_name[] = {
   6,   /* field[6] = attempt */
+  13,   /* field[13] = duration_milliseconds */
   5,   /* field[5] = epoch */
   4,   /* field[4] = failure */
+  11,   /* field[11] = id */
   10,   /* field[10] = idempotency_key */
   9,   /* field[9] = is_pending */
   1,   /* field[1] = key */
   2,   /* field[2] = kind */
   7,   /* field[7] = log_index */
+  12,   /* field[12] = marks */
   0,   /* field[0] = position */
   8,   /* field[8] = recorded_milliseconds */
   3,   /* field[3] = value */
 };
-static const ProtobufCIntRange raftoral__checkpoint_summary__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__checkpoint_summary__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 130, 10 },
-  { 0, 11 }
+  { 540, 11 },
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor raftoral__checkpoint_summary__descriptor =
 {
@@ -14264,10 +14508,10 @@ const ProtobufCMessageDescriptor raftoral__checkpoint_summary__descriptor =
   "Raftoral__CheckpointSummary",
   "raftoral",
   sizeof(Raftoral__CheckpointSummary),
-  11,
+  14,
   raftoral__checkpoint_summary__field_descriptors,
   raftoral__checkpoint_summary__field_indices_by_name,
-  2,  raftoral__checkpoint_summary__number_ranges,
+  3,  raftoral__checkpoint_summary__number_ranges,
   (ProtobufCMessageInit) raftoral__checkpoint_summary__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -14373,7 +14617,7 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__search_at
   (ProtobufCMessageInit) raftoral__describe_workflow_response__search_attributes_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[17] =
 {
   {
     "summary",
@@ -14543,6 +14787,42 @@ static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "names_calls",
+    540,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeWorkflowResponse, names_calls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "open_steps",
+    541,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__DescribeWorkflowResponse, n_open_steps),
+    offsetof(Raftoral__DescribeWorkflowResponse, open_steps),
+    &raftoral__checkpoint_summary__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_repaired",
+    542,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeWorkflowResponse, is_repaired),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__describe_workflow_response__field_indices_by_name[] = {
   7,   /* field[7] = cancel_log_index */
@@ -14552,20 +14832,24 @@ static const unsigned raftoral__describe_workflow_response__field_indices_by_nam
   11,   /* field[11] = further_arguments */
   1,   /* field[1] = input */
   13,   /* field[13] = is_exported */
+  16,   /* field[16] = is_repaired */
   9,   /* field[9] = memo */
+  14,   /* field[14] = names_calls */
   12,   /* field[12] = next_idempotency_key */
+  15,   /* field[15] = open_steps */
   2,   /* field[2] = result */
   10,   /* field[10] = search_attributes */
   0,   /* field[0] = summary */
   5,   /* field[5] = traceparent */
   6,   /* field[6] = tracestate */
 };
-static const ProtobufCIntRange raftoral__describe_workflow_response__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__describe_workflow_response__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 130, 11 },
   { 200, 13 },
-  { 0, 14 }
+  { 540, 14 },
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descriptor =
 {
@@ -14575,10 +14859,10 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descripto
   "Raftoral__DescribeWorkflowResponse",
   "raftoral",
   sizeof(Raftoral__DescribeWorkflowResponse),
-  14,
+  17,
   raftoral__describe_workflow_response__field_descriptors,
   raftoral__describe_workflow_response__field_indices_by_name,
-  3,  raftoral__describe_workflow_response__number_ranges,
+  4,  raftoral__describe_workflow_response__number_ranges,
   (ProtobufCMessageInit) raftoral__describe_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -403,6 +403,7 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     /// From protocol level 10 on.
     case answerStep(ExecutionCommand.AnswerStep)
     case dismissFailure(ExecutionCommand.DismissFailure)
+    case announceCode(ExecutionCommand.AnnounceCode)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -509,6 +510,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 406: self = .setGate(try FieldReader.present(raw.pointee.set_gate, "raftoral.engine.ExecutionCommand.set_gate"))
         case 500: self = .answerStep(try FieldReader.present(raw.pointee.answer_step, "raftoral.engine.ExecutionCommand.answer_step"))
         case 520: self = .dismissFailure(try FieldReader.present(raw.pointee.dismiss_failure, "raftoral.engine.ExecutionCommand.dismiss_failure"))
+        case 540: self = .announceCode(try FieldReader.present(raw.pointee.announce_code, "raftoral.engine.ExecutionCommand.announce_code"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -516,6 +518,7 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .announceCode(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(540, since: mark) }
         case .dismissFailure(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(520, since: mark) }
         case .answerStep(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(500, since: mark) }
         case .setGate(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(406, since: mark) }
@@ -1040,8 +1043,10 @@ public struct MachineState: ComparedByEncoding {
     public var doubtedIndex: LogIndex
     /// Of a planned switch, until the first entry after it.
     public var stoppedMilliseconds: Int64
+    /// From protocol level 10 on.
+    public var catalog: [RegisteredCode]
 
-    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], watermarkMilliseconds: Int64 = 0, lacksDefault: Bool = false, logMilliseconds: Int64 = 0, closedGroupIDs: [GroupID] = [], doubtedIndex: LogIndex = 0, stoppedMilliseconds: Int64 = 0) {
+    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], watermarkMilliseconds: Int64 = 0, lacksDefault: Bool = false, logMilliseconds: Int64 = 0, closedGroupIDs: [GroupID] = [], doubtedIndex: LogIndex = 0, stoppedMilliseconds: Int64 = 0, catalog: [RegisteredCode] = []) {
         self.level = level
         self.highestNamespace = highestNamespace
         self.newestForgotten = newestForgotten
@@ -1054,6 +1059,7 @@ public struct MachineState: ComparedByEncoding {
         self.closedGroupIDs = closedGroupIDs
         self.doubtedIndex = doubtedIndex
         self.stoppedMilliseconds = stoppedMilliseconds
+        self.catalog = catalog
     }
 }
 
@@ -1083,11 +1089,13 @@ extension MachineState: ProtobufMessage {
             logMilliseconds: raw.pointee.log_milliseconds,
             closedGroupIDs: try FieldReader.list(raw.pointee.n_closed_group_ids, raw.pointee.closed_group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.MachineState.closed_group_ids") },
             doubtedIndex: try FieldReader.identifier(raw.pointee.doubted_index, "raftoral.engine.MachineState.doubted_index"),
-            stoppedMilliseconds: raw.pointee.stopped_milliseconds)
+            stoppedMilliseconds: raw.pointee.stopped_milliseconds,
+            catalog: try FieldReader.list(raw.pointee.n_catalog, raw.pointee.catalog) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.MachineState.catalog") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.catalog.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(540, since: mark) } }
         if self.stoppedMilliseconds != 0 { writer.varint(404, UInt64(truncatingIfNeeded: self.stoppedMilliseconds)) }
         if self.doubtedIndex.rawValue != 0 { writer.varint(403, UInt64(truncatingIfNeeded: self.doubtedIndex.rawValue)) }
         if !self.closedGroupIDs.isEmpty { let mark = writer.count; for element in self.closedGroupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(312, since: mark) }
@@ -1100,6 +1108,79 @@ extension MachineState: ProtobufMessage {
         if self.newestForgotten.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.newestForgotten.rawValue)) }
         if self.highestNamespace != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.highestNamespace)) }
         if self.level != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.level)) }
+    }
+}
+
+/// One version of a Swift workflow that a member has, or has had.
+public struct RegisteredCode: ComparedByEncoding {
+    public var type: String
+    public var version: UInt32
+    /// The nodes that have it, in order.
+    public var hosts: [NodeID]
+
+    public init(type: String = "", version: UInt32 = 0, hosts: [NodeID] = []) {
+        self.type = type
+        self.version = version
+        self.hosts = hosts
+    }
+}
+
+extension RegisteredCode: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__RegisteredCode
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__registered_code__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.RegisteredCode" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__registered_code__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            type: try FieldReader.text(raw.pointee.type, "raftoral.engine.RegisteredCode.type"),
+            version: raw.pointee.version,
+            hosts: try FieldReader.list(raw.pointee.n_hosts, raw.pointee.hosts) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.RegisteredCode.hosts") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.hosts.isEmpty { let mark = writer.count; for element in self.hosts.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(3, since: mark) }
+        if self.version != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.version)) }
+        if !self.type.isEmpty { writer.text(1, self.type) }
+    }
+}
+
+extension ExecutionCommand {
+    /// A node says which Swift workflows it has. It says so again if a late copy has replaced its word.
+    public struct AnnounceCode: Equatable, Sendable {
+        public var owner: NodeID
+        /// Without hosts.
+        public var workflows: [RegisteredCode]
+
+        public init(owner: NodeID = 0, workflows: [RegisteredCode] = []) {
+            self.owner = owner
+            self.workflows = workflows
+        }
+    }
+}
+
+extension ExecutionCommand.AnnounceCode: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__AnnounceCode
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__announce_code__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            owner: try FieldReader.identifier(raw.pointee.owner, "raftoral.engine.AnnounceCode.owner"),
+            workflows: try FieldReader.list(raw.pointee.n_workflows, raw.pointee.workflows) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.AnnounceCode.workflows") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.workflows.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if self.owner.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.owner.rawValue)) }
     }
 }
 
@@ -3393,10 +3474,16 @@ public struct Origin: ComparedByEncoding {
     public var runID: String
     /// The event id or position after its steps. They begin at the end of the origin before it.
     public var end: Int64
+    /// In a Swift run whose keys follow names, these count instead of `end`: the key numbers that a repair has renewed, or that an
+    /// ordinary reset has kept.
+    public var keyNumbers: [UInt64]
+    public var keepsListed: Bool
 
-    public init(runID: String = "", end: Int64 = 0) {
+    public init(runID: String = "", end: Int64 = 0, keyNumbers: [UInt64] = [], keepsListed: Bool = false) {
         self.runID = runID
         self.end = end
+        self.keyNumbers = keyNumbers
+        self.keepsListed = keepsListed
     }
 }
 
@@ -3416,11 +3503,15 @@ extension Origin: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.Origin.run_id"),
-            end: raw.pointee.end)
+            end: raw.pointee.end,
+            keyNumbers: FieldReader.numbers(raw.pointee.n_key_numbers, raw.pointee.key_numbers),
+            keepsListed: raw.pointee.keeps_listed != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.keepsListed { writer.varint(541, self.keepsListed ? 1 : 0) }
+        if !self.keyNumbers.isEmpty { let mark = writer.count; for element in self.keyNumbers.reversed() { writer.write(fixed64: element) }; writer.header(540, since: mark) }
         if self.end != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.end)) }
         if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
@@ -4550,6 +4641,8 @@ public struct ExecutionState: ComparedByEncoding {
     public var isCancelledAfterEnd: Bool
     /// From protocol level 10 on.
     public var swiftPauses: [SwiftPause]
+    /// Likewise.
+    public var openSwiftSteps: [OpenSwiftStep]
     /// The last completions from other groups that its chain has taken.
     public var takenDeliveries: [Int64]
     public var standalone: Optional<Standalone>
@@ -4575,7 +4668,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, swiftPauses: [SwiftPause] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -4640,6 +4733,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.dismissal = dismissal
         self.isCancelledAfterEnd = isCancelledAfterEnd
         self.swiftPauses = swiftPauses
+        self.openSwiftSteps = openSwiftSteps
         self.takenDeliveries = takenDeliveries
         self.standalone = standalone
         self.failedActivities = failedActivities
@@ -4753,6 +4847,7 @@ extension ExecutionState: ProtobufMessage {
             dismissal: try FieldReader.text(raw.pointee.dismissal, "raftoral.engine.ExecutionState.dismissal"),
             isCancelledAfterEnd: raw.pointee.is_cancelled_after_end != 0,
             swiftPauses: try FieldReader.list(raw.pointee.n_swift_pauses, raw.pointee.swift_pauses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.swift_pauses") },
+            openSwiftSteps: try FieldReader.list(raw.pointee.n_open_swift_steps, raw.pointee.open_swift_steps) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.open_swift_steps") },
             takenDeliveries: FieldReader.numbers(raw.pointee.n_taken_deliveries, raw.pointee.taken_deliveries),
             standalone: try Standalone.load(raw),
             failedActivities: try FieldReader.list(raw.pointee.n_failed_activities, raw.pointee.failed_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.failed_activities") },
@@ -4769,6 +4864,7 @@ extension ExecutionState: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.openSwiftSteps.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(541, since: mark) } }
         for element in self.swiftPauses.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(540, since: mark) } }
         if self.isCancelledAfterEnd { writer.varint(521, self.isCancelledAfterEnd ? 1 : 0) }
         if !self.dismissal.isEmpty { writer.text(520, self.dismissal) }
@@ -5116,8 +5212,16 @@ public struct FunctionState: ComparedByEncoding {
     public var hasUsedUpAttempts: Bool
     /// Its code has failed it on purpose. From protocol level 10 on.
     public var hasFinalFailure: Bool
+    /// From protocol level 10 on.
+    /// its calls have marks, and its keys follow names.
+    public var namesCalls: Bool
+    /// No owner up to this one has executed it.
+    public var unexecutedEpoch: Epoch
+    /// Began when an operator last resumed it.
+    public var resumedEpoch: Epoch
+    public var resumeRequestID: String
 
-    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0, hasUniqueKeys: Bool = false, keyOrigins: [Origin] = [], hasUsedUpAttempts: Bool = false, hasFinalFailure: Bool = false) {
+    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0, hasUniqueKeys: Bool = false, keyOrigins: [Origin] = [], hasUsedUpAttempts: Bool = false, hasFinalFailure: Bool = false, namesCalls: Bool = false, unexecutedEpoch: Epoch = 0, resumedEpoch: Epoch = 0, resumeRequestID: String = "") {
         self.version = version
         self.owner = owner
         self.ownerIncarnation = ownerIncarnation
@@ -5130,6 +5234,10 @@ public struct FunctionState: ComparedByEncoding {
         self.keyOrigins = keyOrigins
         self.hasUsedUpAttempts = hasUsedUpAttempts
         self.hasFinalFailure = hasFinalFailure
+        self.namesCalls = namesCalls
+        self.unexecutedEpoch = unexecutedEpoch
+        self.resumedEpoch = resumedEpoch
+        self.resumeRequestID = resumeRequestID
     }
 }
 
@@ -5159,11 +5267,19 @@ extension FunctionState: ProtobufMessage {
             hasUniqueKeys: raw.pointee.has_unique_keys != 0,
             keyOrigins: try FieldReader.list(raw.pointee.n_key_origins, raw.pointee.key_origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.FunctionState.key_origins") },
             hasUsedUpAttempts: raw.pointee.has_used_up_attempts != 0,
-            hasFinalFailure: raw.pointee.has_final_failure != 0)
+            hasFinalFailure: raw.pointee.has_final_failure != 0,
+            namesCalls: raw.pointee.names_calls != 0,
+            unexecutedEpoch: try FieldReader.identifier(raw.pointee.unexecuted_epoch, "raftoral.engine.FunctionState.unexecuted_epoch"),
+            resumedEpoch: try FieldReader.identifier(raw.pointee.resumed_epoch, "raftoral.engine.FunctionState.resumed_epoch"),
+            resumeRequestID: try FieldReader.text(raw.pointee.resume_request_id, "raftoral.engine.FunctionState.resume_request_id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.resumeRequestID.isEmpty { writer.text(545, self.resumeRequestID) }
+        if self.resumedEpoch.rawValue != 0 { writer.varint(544, UInt64(truncatingIfNeeded: self.resumedEpoch.rawValue)) }
+        if self.unexecutedEpoch.rawValue != 0 { writer.varint(543, UInt64(truncatingIfNeeded: self.unexecutedEpoch.rawValue)) }
+        if self.namesCalls { writer.varint(542, self.namesCalls ? 1 : 0) }
         if self.hasFinalFailure { writer.varint(541, self.hasFinalFailure ? 1 : 0) }
         if self.hasUsedUpAttempts { writer.varint(540, self.hasUsedUpAttempts ? 1 : 0) }
         for element in self.keyOrigins.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(400, since: mark) } }
@@ -5176,6 +5292,65 @@ extension FunctionState: ProtobufMessage {
         if self.ownerIncarnation.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.ownerIncarnation.rawValue)) }
         if self.owner.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.owner.rawValue)) }
         if self.version != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.version)) }
+    }
+}
+
+/// A Swift step without an outcome that has paused, or that its owner has announced.
+public struct OpenSwiftStep: ComparedByEncoding {
+    public var position: UInt32
+    public var name: String
+    public var id: String
+    public var marks: String
+    /// The newest one.
+    public var announcement: UInt32
+    /// That may have begun; 0: none.
+    public var attempt: UInt32
+    public var startedIndex: LogIndex
+
+    public init(position: UInt32 = 0, name: String = "", id: String = "", marks: String = "", announcement: UInt32 = 0, attempt: UInt32 = 0, startedIndex: LogIndex = 0) {
+        self.position = position
+        self.name = name
+        self.id = id
+        self.marks = marks
+        self.announcement = announcement
+        self.attempt = attempt
+        self.startedIndex = startedIndex
+    }
+}
+
+extension OpenSwiftStep: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__OpenSwiftStep
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__open_swift_step__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.OpenSwiftStep" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__open_swift_step__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            position: raw.pointee.position,
+            name: try FieldReader.text(raw.pointee.name, "raftoral.engine.OpenSwiftStep.name"),
+            id: try FieldReader.text(raw.pointee.id, "raftoral.engine.OpenSwiftStep.id"),
+            marks: try FieldReader.text(raw.pointee.marks, "raftoral.engine.OpenSwiftStep.marks"),
+            announcement: raw.pointee.announcement,
+            attempt: raw.pointee.attempt,
+            startedIndex: try FieldReader.identifier(raw.pointee.started_index, "raftoral.engine.OpenSwiftStep.started_index"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.startedIndex.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.startedIndex.rawValue)) }
+        if self.attempt != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.announcement != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.announcement)) }
+        if !self.marks.isEmpty { writer.text(4, self.marks) }
+        if !self.id.isEmpty { writer.text(3, self.id) }
+        if !self.name.isEmpty { writer.text(2, self.name) }
+        if self.position != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.position)) }
     }
 }
 

@@ -171,6 +171,7 @@ package enum AllMessages {
         MemberContact.self,
         Command.self,
         NextRun.self,
+        CallMarks.self,
         StepExhaustion.self,
         StartWorkflowRequest.self,
         RunOptions.self,

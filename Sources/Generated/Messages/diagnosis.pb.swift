@@ -1114,8 +1114,10 @@ public struct RepairPlan: WireMessage {
     public var advice: Optional<Advice>
     /// Why the node does not advise a repair that needs no consent; at most 1.
     public var cautions: [String]
+    /// That an operator has failed although they may have acted; at most 10.
+    public var givenUpSteps: [String]
 
-    public init(workflowID: String = "", runID: String = "", obstacle: String = "", summary: String = "", eventID: Int64 = 0, faultEventID: Int64 = 0, repeatedSteps: [RepeatedStep] = [], keptStepCount: UInt64 = 0, warnings: [String] = [], needsRepeats: Bool = false, changes: [RepairChange] = [], risks: [String] = [], brokenConditions: [String] = [], isAccidental: Bool = false, advice: Advice? = nil, cautions: [String] = []) {
+    public init(workflowID: String = "", runID: String = "", obstacle: String = "", summary: String = "", eventID: Int64 = 0, faultEventID: Int64 = 0, repeatedSteps: [RepeatedStep] = [], keptStepCount: UInt64 = 0, warnings: [String] = [], needsRepeats: Bool = false, changes: [RepairChange] = [], risks: [String] = [], brokenConditions: [String] = [], isAccidental: Bool = false, advice: Advice? = nil, cautions: [String] = [], givenUpSteps: [String] = []) {
         self.workflowID = workflowID
         self.runID = runID
         self.obstacle = obstacle
@@ -1132,6 +1134,7 @@ public struct RepairPlan: WireMessage {
         self.isAccidental = isAccidental
         self.advice = advice
         self.cautions = cautions
+        self.givenUpSteps = givenUpSteps
     }
 }
 
@@ -1165,11 +1168,13 @@ extension RepairPlan: ProtobufMessage {
             brokenConditions: try FieldReader.list(raw.pointee.n_broken_conditions, raw.pointee.broken_conditions) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.broken_conditions") },
             isAccidental: raw.pointee.is_accidental != 0,
             advice: try FieldReader.message(raw.pointee.advice),
-            cautions: try FieldReader.list(raw.pointee.n_cautions, raw.pointee.cautions) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.cautions") })
+            cautions: try FieldReader.list(raw.pointee.n_cautions, raw.pointee.cautions) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.cautions") },
+            givenUpSteps: try FieldReader.list(raw.pointee.n_given_up_steps, raw.pointee.given_up_steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.given_up_steps") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.givenUpSteps.reversed() { writer.text(17, element) }
         for element in self.cautions.reversed() { writer.text(16, element) }
         if let value = self.advice { do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) } }
         if self.isAccidental { writer.varint(14, self.isAccidental ? 1 : 0) }

@@ -122,8 +122,10 @@ public struct ExamineRelativeRequest: WireMessage {
     public var filter: String
     /// The repair of the child retries nothing but compensations.
     public var onlyCompensates: Bool
+    /// The answer has the risks of starting this child again.
+    public var isForRestart: Bool
 
-    public init(namespace: String = "", workflowID: String = "", run: String = "", initiatedEventID: Int64 = 0, level: UInt32 = 0, allowsRepeats: Bool = false, resetRequest: [UInt8] = [], decidesAgain: Bool = false, steps: [String] = [], isForCopy: Bool = false, title: String = "", filter: String = "", onlyCompensates: Bool = false) {
+    public init(namespace: String = "", workflowID: String = "", run: String = "", initiatedEventID: Int64 = 0, level: UInt32 = 0, allowsRepeats: Bool = false, resetRequest: [UInt8] = [], decidesAgain: Bool = false, steps: [String] = [], isForCopy: Bool = false, title: String = "", filter: String = "", onlyCompensates: Bool = false, isForRestart: Bool = false) {
         self.namespace = namespace
         self.workflowID = workflowID
         self.run = run
@@ -137,6 +139,7 @@ public struct ExamineRelativeRequest: WireMessage {
         self.title = title
         self.filter = filter
         self.onlyCompensates = onlyCompensates
+        self.isForRestart = isForRestart
     }
 }
 
@@ -167,11 +170,13 @@ extension ExamineRelativeRequest: ProtobufMessage {
             isForCopy: raw.pointee.is_for_copy != 0,
             title: try FieldReader.text(raw.pointee.title, "raftoral.ExamineRelativeRequest.title"),
             filter: try FieldReader.text(raw.pointee.filter, "raftoral.ExamineRelativeRequest.filter"),
-            onlyCompensates: raw.pointee.only_compensates != 0)
+            onlyCompensates: raw.pointee.only_compensates != 0,
+            isForRestart: raw.pointee.is_for_restart != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isForRestart { writer.varint(14, self.isForRestart ? 1 : 0) }
         if self.onlyCompensates { writer.varint(13, self.onlyCompensates ? 1 : 0) }
         if !self.filter.isEmpty { writer.text(12, self.filter) }
         if !self.title.isEmpty { writer.text(11, self.title) }

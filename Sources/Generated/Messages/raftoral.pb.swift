@@ -3026,8 +3026,12 @@ extension Command {
         public var isFinal: Bool
         /// Of a bound compensation: the idempotency key of its step. From protocol level 10 on.
         public var undoneKey: String
+        /// From protocol level 10 on, like the next field.
+        public var call: Optional<CallMarks>
+        /// Not 0: this is no outcome. It announces that `attempt` is about to begin, or with attempt 0 that it has not. The highest one counts.
+        public var announcement: UInt32
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0, exhaustion: StepExhaustion? = nil, isFinal: Bool = false, undoneKey: String = "") {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0, exhaustion: StepExhaustion? = nil, isFinal: Bool = false, undoneKey: String = "", call: CallMarks? = nil, announcement: UInt32 = 0) {
             self.run = run
             self.epoch = epoch
             self.position = position
@@ -3040,6 +3044,8 @@ extension Command {
             self.exhaustion = exhaustion
             self.isFinal = isFinal
             self.undoneKey = undoneKey
+            self.call = call
+            self.announcement = announcement
         }
     }
 }
@@ -3061,11 +3067,15 @@ extension Command.Checkpoint: ProtobufMapped {
             begunCount: raw.pointee.begun_count,
             exhaustion: try FieldReader.message(raw.pointee.exhaustion),
             isFinal: raw.pointee.is_final != 0,
-            undoneKey: try FieldReader.text(raw.pointee.undone_key, "raftoral.WorkflowCheckpoint.undone_key"))
+            undoneKey: try FieldReader.text(raw.pointee.undone_key, "raftoral.WorkflowCheckpoint.undone_key"),
+            call: try FieldReader.message(raw.pointee.call),
+            announcement: raw.pointee.announcement)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.announcement != 0 { writer.varint(544, UInt64(truncatingIfNeeded: self.announcement)) }
+        if let value = self.call { do { let mark = writer.count; value.write(to: &writer); writer.header(543, since: mark) } }
         if !self.undoneKey.isEmpty { writer.text(542, self.undoneKey) }
         if self.isFinal { writer.varint(541, self.isFinal ? 1 : 0) }
         if let value = self.exhaustion { do { let mark = writer.count; value.write(to: &writer); writer.header(540, since: mark) } }
@@ -3078,6 +3088,55 @@ extension Command.Checkpoint: ProtobufMapped {
         writer.run(4, self.run)
         if let value = self.value { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if !self.key.isEmpty { writer.text(2, self.key) }
+    }
+}
+
+/// What tells a call of a Swift workflow from others of its name. Runs that began below protocol level 10 have none.
+public struct CallMarks: WireMessage {
+    /// Of its subject.
+    public var id: String
+    /// What it follows in its task; 0: the position before it.
+    public var anchor: UInt32
+    /// See `CallTraits` in Sources/3-StateMachine/Model.
+    public var traitBits: UInt32
+    /// Of a step: its idempotency key follows from this and the run's UUID.
+    public var keyNumber: UInt64
+
+    public init(id: String = "", anchor: UInt32 = 0, traitBits: UInt32 = 0, keyNumber: UInt64 = 0) {
+        self.id = id
+        self.anchor = anchor
+        self.traitBits = traitBits
+        self.keyNumber = keyNumber
+    }
+}
+
+extension CallMarks: ProtobufMessage {
+    public typealias Raw = Raftoral__CallMarks
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__call_marks__init(raw) }
+    public static var protobufName: StaticString { "raftoral.CallMarks" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__call_marks__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            id: try FieldReader.text(raw.pointee.id, "raftoral.CallMarks.id"),
+            anchor: raw.pointee.anchor,
+            traitBits: raw.pointee.trait_bits,
+            keyNumber: raw.pointee.key_number)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.keyNumber != 0 { writer.fixed64(4, self.keyNumber) }
+        if self.traitBits != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.traitBits)) }
+        if self.anchor != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.anchor)) }
+        if !self.id.isEmpty { writer.text(1, self.id) }
     }
 }
 
@@ -3146,14 +3205,17 @@ extension Command {
         public var reason: OwnerChangeReason
         /// The epoch that is replaced; another one makes the command void.
         public var epoch: Epoch
+        /// The old owner says that it has not executed the run. From protocol level 10 on.
+        public var isUnexecuted: Bool
 
-        public init(run: RunID, oldOwner: NodeID = 0, newOwner: NodeID = 0, newOwnerIncarnation: Incarnation = 0, reason: OwnerChangeReason = .nodeFailure, epoch: Epoch = 0) {
+        public init(run: RunID, oldOwner: NodeID = 0, newOwner: NodeID = 0, newOwnerIncarnation: Incarnation = 0, reason: OwnerChangeReason = .nodeFailure, epoch: Epoch = 0, isUnexecuted: Bool = false) {
             self.run = run
             self.oldOwner = oldOwner
             self.newOwner = newOwner
             self.newOwnerIncarnation = newOwnerIncarnation
             self.reason = reason
             self.epoch = epoch
+            self.isUnexecuted = isUnexecuted
         }
     }
 }
@@ -3169,11 +3231,13 @@ extension Command.OwnerChange: ProtobufMapped {
             newOwner: try FieldReader.identifier(raw.pointee.new_owner_node_id, "raftoral.OwnerChange.new_owner_node_id"),
             newOwnerIncarnation: try FieldReader.identifier(raw.pointee.new_owner_incarnation, "raftoral.OwnerChange.new_owner_incarnation"),
             reason: try FieldReader.code(raw.pointee.reason.rawValue, "raftoral.OwnerChange.reason"),
-            epoch: try FieldReader.identifier(raw.pointee.epoch, "raftoral.OwnerChange.epoch"))
+            epoch: try FieldReader.identifier(raw.pointee.epoch, "raftoral.OwnerChange.epoch"),
+            isUnexecuted: raw.pointee.is_unexecuted != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isUnexecuted { writer.varint(540, self.isUnexecuted ? 1 : 0) }
         if self.newOwnerIncarnation.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.newOwnerIncarnation.rawValue)) }
         if self.epoch.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
         writer.run(5, self.run)
@@ -3191,13 +3255,16 @@ extension Command {
         public var key: String
         /// Counted from the leader's clock at the time of the proposal.
         public var durationMilliseconds: UInt64
+        /// From protocol level 10 on.
+        public var call: Optional<CallMarks>
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", durationMilliseconds: UInt64 = 0) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", durationMilliseconds: UInt64 = 0, call: CallMarks? = nil) {
             self.run = run
             self.epoch = epoch
             self.position = position
             self.key = key
             self.durationMilliseconds = durationMilliseconds
+            self.call = call
         }
     }
 }
@@ -3212,11 +3279,13 @@ extension Command.TimerStart: ProtobufMapped {
             epoch: try FieldReader.identifier(raw.pointee.epoch, "raftoral.TimerStart.epoch"),
             position: raw.pointee.position,
             key: try FieldReader.text(raw.pointee.key, "raftoral.TimerStart.key"),
-            durationMilliseconds: raw.pointee.duration_milliseconds)
+            durationMilliseconds: raw.pointee.duration_milliseconds,
+            call: try FieldReader.message(raw.pointee.call))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.call { do { let mark = writer.count; value.write(to: &writer); writer.header(543, since: mark) } }
         if self.durationMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.durationMilliseconds)) }
         if !self.key.isEmpty { writer.text(5, self.key) }
         if self.position != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.position)) }
@@ -3266,14 +3335,17 @@ extension Command {
         public var durationMilliseconds: UInt64
         /// An update instead, which the function answers by a checkpoint.
         public var isUpdate: Bool
+        /// From protocol level 10 on.
+        public var call: Optional<CallMarks>
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", durationMilliseconds: UInt64 = 0, isUpdate: Bool = false) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", durationMilliseconds: UInt64 = 0, isUpdate: Bool = false, call: CallMarks? = nil) {
             self.run = run
             self.epoch = epoch
             self.position = position
             self.key = key
             self.durationMilliseconds = durationMilliseconds
             self.isUpdate = isUpdate
+            self.call = call
         }
     }
 }
@@ -3289,11 +3361,13 @@ extension Command.SignalWait: ProtobufMapped {
             position: raw.pointee.position,
             key: try FieldReader.text(raw.pointee.key, "raftoral.SignalWait.key"),
             durationMilliseconds: raw.pointee.duration_milliseconds,
-            isUpdate: raw.pointee.is_update != 0)
+            isUpdate: raw.pointee.is_update != 0,
+            call: try FieldReader.message(raw.pointee.call))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.call { do { let mark = writer.count; value.write(to: &writer); writer.header(543, since: mark) } }
         if self.isUpdate { writer.varint(6, self.isUpdate ? 1 : 0) }
         if self.durationMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.durationMilliseconds)) }
         if !self.key.isEmpty { writer.text(4, self.key) }
@@ -3339,8 +3413,10 @@ extension Command {
         public var withdraws: Bool
         /// Of an activity, as in StepExhaustion. From protocol level 10 on.
         public var onMaxAttempts: String
+        /// Likewise.
+        public var call: Optional<CallMarks>
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", workflowID: String = "", type: String = "", version: UInt32 = 0, taskQueue: String = "", input: Payload? = nil, attemptMilliseconds: UInt64 = 0, attemptCountMax: UInt32 = 0, initialBackoffMilliseconds: UInt64 = 0, backoffFactor: Double = 0, backoffMillisecondsMax: UInt64 = 0, totalMilliseconds: UInt64 = 0, heartbeatMilliseconds: UInt64 = 0, parentEnd: ParentEnd = .unspecified, isSignal: Bool = false, withdraws: Bool = false, onMaxAttempts: String = "") {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", workflowID: String = "", type: String = "", version: UInt32 = 0, taskQueue: String = "", input: Payload? = nil, attemptMilliseconds: UInt64 = 0, attemptCountMax: UInt32 = 0, initialBackoffMilliseconds: UInt64 = 0, backoffFactor: Double = 0, backoffMillisecondsMax: UInt64 = 0, totalMilliseconds: UInt64 = 0, heartbeatMilliseconds: UInt64 = 0, parentEnd: ParentEnd = .unspecified, isSignal: Bool = false, withdraws: Bool = false, onMaxAttempts: String = "", call: CallMarks? = nil) {
             self.run = run
             self.epoch = epoch
             self.position = position
@@ -3361,6 +3437,7 @@ extension Command {
             self.isSignal = isSignal
             self.withdraws = withdraws
             self.onMaxAttempts = onMaxAttempts
+            self.call = call
         }
     }
 }
@@ -3390,11 +3467,13 @@ extension Command.Delegation: ProtobufMapped {
             parentEnd: ParentEnd(rawValue: Int32(truncatingIfNeeded: raw.pointee.parent_end.rawValue)),
             isSignal: raw.pointee.is_signal != 0,
             withdraws: raw.pointee.withdraws != 0,
-            onMaxAttempts: try FieldReader.text(raw.pointee.on_max_attempts, "raftoral.Delegation.on_max_attempts"))
+            onMaxAttempts: try FieldReader.text(raw.pointee.on_max_attempts, "raftoral.Delegation.on_max_attempts"),
+            call: try FieldReader.message(raw.pointee.call))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.call { do { let mark = writer.count; value.write(to: &writer); writer.header(543, since: mark) } }
         if !self.onMaxAttempts.isEmpty { writer.text(540, self.onMaxAttempts) }
         if self.withdraws { writer.varint(420, self.withdraws ? 1 : 0) }
         if self.isSignal { writer.varint(18, self.isSignal ? 1 : 0) }
@@ -3500,7 +3579,7 @@ public struct StartWorkflowRequest: WireMessage {
     /// Empty: the node makes one up.
     public var workflowID: String
     public var type: String
-    /// 0: the highest version registered on the node that takes the call.
+    /// 0: the highest version registered on the node that takes the call, or else on a member.
     public var version: UInt32
     public var input: Optional<Payload>
     /// The same request id gets the same answer. Empty: none.
@@ -3925,8 +4004,14 @@ public struct CheckpointSummary: WireMessage {
     public var isPending: Bool
     /// Of a step: the description of its StepToken.
     public var idempotencyKey: String
+    /// Of the subject that the call has named.
+    public var id: String
+    /// What else a replay recognizes the call by; not for clients to read.
+    public var marks: String
+    /// Of a timer.
+    public var durationMilliseconds: Int64
 
-    public init(position: UInt32 = 0, key: String = "", kind: String = "", value: Payload? = nil, failure: String = "", epoch: Epoch = 0, attempt: UInt32 = 0, logIndex: LogIndex = 0, recordedMilliseconds: Int64 = 0, isPending: Bool = false, idempotencyKey: String = "") {
+    public init(position: UInt32 = 0, key: String = "", kind: String = "", value: Payload? = nil, failure: String = "", epoch: Epoch = 0, attempt: UInt32 = 0, logIndex: LogIndex = 0, recordedMilliseconds: Int64 = 0, isPending: Bool = false, idempotencyKey: String = "", id: String = "", marks: String = "", durationMilliseconds: Int64 = 0) {
         self.position = position
         self.key = key
         self.kind = kind
@@ -3938,6 +4023,9 @@ public struct CheckpointSummary: WireMessage {
         self.recordedMilliseconds = recordedMilliseconds
         self.isPending = isPending
         self.idempotencyKey = idempotencyKey
+        self.id = id
+        self.marks = marks
+        self.durationMilliseconds = durationMilliseconds
     }
 }
 
@@ -3966,11 +4054,17 @@ extension CheckpointSummary: ProtobufMessage {
             logIndex: try FieldReader.identifier(raw.pointee.log_index, "raftoral.CheckpointSummary.log_index"),
             recordedMilliseconds: raw.pointee.recorded_milliseconds,
             isPending: raw.pointee.is_pending != 0,
-            idempotencyKey: try FieldReader.text(raw.pointee.idempotency_key, "raftoral.CheckpointSummary.idempotency_key"))
+            idempotencyKey: try FieldReader.text(raw.pointee.idempotency_key, "raftoral.CheckpointSummary.idempotency_key"),
+            id: try FieldReader.text(raw.pointee.id, "raftoral.CheckpointSummary.id"),
+            marks: try FieldReader.text(raw.pointee.marks, "raftoral.CheckpointSummary.marks"),
+            durationMilliseconds: raw.pointee.duration_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.durationMilliseconds != 0 { writer.varint(542, UInt64(truncatingIfNeeded: self.durationMilliseconds)) }
+        if !self.marks.isEmpty { writer.text(541, self.marks) }
+        if !self.id.isEmpty { writer.text(540, self.id) }
         if !self.idempotencyKey.isEmpty { writer.text(130, self.idempotencyKey) }
         if self.isPending { writer.varint(10, self.isPending ? 1 : 0) }
         if self.recordedMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.recordedMilliseconds)) }
@@ -4001,12 +4095,19 @@ public struct DescribeWorkflowResponse: WireMessage {
     public var searchAttributes: [String: Payload]
     /// After input, which is the first one.
     public var furtherArguments: [Payload]
-    /// Of a Swift run that has not completed: that of the first position without a record.
+    /// Of a Swift run that has not completed: that of its first step without a record. Where keys follow names, the cluster knows
+    /// it for `open_steps`, and the run's owner also for a step that it is executing.
     public var nextIdempotencyKey: String
     /// Only cold storage has the run.
     public var isExported: Bool
+    /// Of a Swift run that began at protocol level 10 or later: its keys follow names, and not positions.
+    public var namesCalls: Bool
+    /// Swift steps without an outcome that have paused, or were announced.
+    public var openSteps: [CheckpointSummary]
+    /// A repair has made this Swift run.
+    public var isRepaired: Bool
 
-    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "", memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:], furtherArguments: [Payload] = [], nextIdempotencyKey: String = "", isExported: Bool = false) {
+    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "", memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:], furtherArguments: [Payload] = [], nextIdempotencyKey: String = "", isExported: Bool = false, namesCalls: Bool = false, openSteps: [CheckpointSummary] = [], isRepaired: Bool = false) {
         self.summary = summary
         self.input = input
         self.result = result
@@ -4020,6 +4121,9 @@ public struct DescribeWorkflowResponse: WireMessage {
         self.furtherArguments = furtherArguments
         self.nextIdempotencyKey = nextIdempotencyKey
         self.isExported = isExported
+        self.namesCalls = namesCalls
+        self.openSteps = openSteps
+        self.isRepaired = isRepaired
     }
 }
 
@@ -4050,11 +4154,17 @@ extension DescribeWorkflowResponse: ProtobufMessage {
             searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.DescribeWorkflowResponse.search_attributes"), try FieldReader.messageOrBlank(entry.pointee.value)) },
             furtherArguments: try FieldReader.list(raw.pointee.n_further_arguments, raw.pointee.further_arguments) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.DescribeWorkflowResponse.further_arguments") },
             nextIdempotencyKey: try FieldReader.text(raw.pointee.next_idempotency_key, "raftoral.DescribeWorkflowResponse.next_idempotency_key"),
-            isExported: raw.pointee.is_exported != 0)
+            isExported: raw.pointee.is_exported != 0,
+            namesCalls: raw.pointee.names_calls != 0,
+            openSteps: try FieldReader.list(raw.pointee.n_open_steps, raw.pointee.open_steps) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.DescribeWorkflowResponse.open_steps") },
+            isRepaired: raw.pointee.is_repaired != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isRepaired { writer.varint(542, self.isRepaired ? 1 : 0) }
+        for element in self.openSteps.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(541, since: mark) } }
+        if self.namesCalls { writer.varint(540, self.namesCalls ? 1 : 0) }
         if self.isExported { writer.varint(200, self.isExported ? 1 : 0) }
         if !self.nextIdempotencyKey.isEmpty { writer.text(131, self.nextIdempotencyKey) }
         for element in self.furtherArguments.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(130, since: mark) } }

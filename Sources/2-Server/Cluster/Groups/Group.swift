@@ -79,6 +79,8 @@ package protocol GroupService: AnyObject {
     func tick()
     /// Called a few times a second, to compare what is with what should be.
     func reconcile(now: Nanoseconds)
+    /// The node is about to shut down, and still serves. It asks once a turn. True: no work is left that a stop would interrupt.
+    func finishWork() -> Bool
     /// The node shuts down, and answers the calls in flight. Calls that wait long should go to another node.
     func drain()
     func stop()
@@ -93,6 +95,7 @@ extension GroupService {
     package func didInstallSnapshot() {}
     package func tick() {}
     package func reconcile(now: Nanoseconds) {}
+    package func finishWork() -> Bool { true }
     package func drain() {}
     package func stop() {}
     package var unreadyReason: String? { nil }

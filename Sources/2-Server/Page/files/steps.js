@@ -3,7 +3,7 @@ import { duration, moment, span, words } from "./format.js";
 import { causes, fieldsText, payloadValue, withoutTicket } from "./payloads.js";
 
 /** A Swift workflow names its timers `POSITION-EPOCH/KEY` (Sources/3-StateMachine/Engine/SwiftRuns/FunctionEvents.swift). */
-const SWIFT_TIMER = /^(within\/)?\d+-\d+\/(.+)$/s;
+const SWIFT_TIMER = /^(within\/)?\d+(?:-\d+)+\/(.+)$/s;
 /** @type {Record<string, Tone>} */
 const ENDS = {
   COMPLETED: "done", FIRED: "done", SIGNALED: "done", CONTINUED_AS_NEW: "done", FAILED: "failed", TIMED_OUT: "failed",

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngineMessages
+import RaftoralModel
 import RaftoralTemporalMessages
 
 // An activity of a workflow that has used up its attempts can pause instead of failing. Its run stays open, and the history shows
@@ -12,6 +13,10 @@ import RaftoralTemporalMessages
 extension Execution {
     /// The activities and Swift steps that wait for an answer.
     package var pausedSteps: [PendingActivity] { activities.open.filter(\.isExhausted) + swift.pausedSteps }
+}
+
+extension NamespaceRecord {
+    package var onMaxAttempts: OnMaxAttempts? { data[namespaceOnMaxAttemptsKey].flatMap(OnMaxAttempts.init) }
 }
 
 extension Temporal.RetryPolicy {
@@ -36,11 +41,11 @@ extension Temporal.Failure {
     /// The type of the failure that our SDKs report for a body that they have stopped.
     private static let abortedType = "Aborted"
 
-    /// A timeout or its worker has ended the attempt, and not its own code.
+    /// A timeout or its worker has ended the attempt, and not its own code, or its result is lost.
     package var leavesOutcomeUnknown: Bool {
         switch failureInfo {
         case .timeoutFailureInfo: true
-        case .applicationFailureInfo(let info): info.type == Self.abortedType
+        case .applicationFailureInfo(let info): info.type == Self.abortedType || info.type == StepPause.unstorableType
         default: false
         }
     }
@@ -85,8 +90,7 @@ extension ActivityPart {
         guard change.rules.pausesSteps, run.kind == .workflow, deadline == 0 || change.now < deadline,
             !change.injectedBugs.failsPausingSteps
         else { return false }
-        let ofNamespace = run.namespace?.record.data[namespaceOnMaxAttemptsKey].flatMap(OnMaxAttempts.init)
-        return (activity.attributes.retryPolicy?.onMaxAttempts ?? ofNamespace) == .pause
+        return (activity.attributes.retryPolicy?.onMaxAttempts ?? run.namespace?.record.onMaxAttempts) == .pause
     }
 
     /// Temporal's controls do not name a pause, and jobs send them to many runs. So they must not repeat a single attempt.

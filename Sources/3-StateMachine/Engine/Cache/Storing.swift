@@ -97,7 +97,7 @@ extension ExecutionMachine {
             rewoundIndex: rewoundIndex, split: split, origins: origins, watermarkMilliseconds: answers.watermark,
             lacksDefault: namespaces.standard.isDeleted, logMilliseconds: answers.aheadMilliseconds,
             closedGroupIDs: namespaces.stubs.closedGroups, doubtedIndex: doubtedIndex,
-            stoppedMilliseconds: stoppedMilliseconds)
+            stoppedMilliseconds: stoppedMilliseconds, catalog: catalog.all)
     }
 
     // MARK: - Loading
@@ -108,6 +108,7 @@ extension ExecutionMachine {
         rules = Rules(level: stored.level)
         (rewoundIndex, answers.aheadMilliseconds) = (stored.rewoundIndex, stored.logMilliseconds)
         (doubtedIndex, stoppedMilliseconds) = (stored.doubtedIndex, stored.stoppedMilliseconds)
+        catalog = CodeCatalog(all: stored.catalog)
         answers.watermark = stored.watermarkMilliseconds
         remembered.newestForgotten = stored.newestForgotten
         namespaces.restore(records, highestNumber: stored.highestNamespace, hasDefault: !stored.lacksDefault)

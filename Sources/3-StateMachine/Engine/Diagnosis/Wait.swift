@@ -30,6 +30,10 @@ package struct Wait: Sendable {
     package static let notBegun = "not begun"
     package static let timeout = "timeout"
     package static let codec = "codec"
+    package static let ambiguousCall = "ambiguous call"
+    package static let unstorableValue = "unstorable value"
+    package static let endlessLoop = "endless loop"
+    package static let stoppedNode = "stopped node"
     package static let runningLimit = "running workflows"
     package static let result = "result"
     package static let parent = "parent"
@@ -62,7 +66,15 @@ package struct Wait: Sendable {
     ]
 
     package static func cause(ofStall reason: String) -> String {
-        StallCause(reason: reason).map { $0 == .codec ? codec : nonDeterminism } ?? ""
+        switch StallCause(reason: reason) {
+        case .nonDeterminism: nonDeterminism
+        case .codec: codec
+        case .ambiguousCall: ambiguousCall
+        case .value: unstorableValue
+        case .endlessLoop: endlessLoop
+        case .fatal: stoppedNode
+        case nil: ""
+        }
     }
 
     static func cause(ofType type: String, _ message: String) -> String {

@@ -96,6 +96,7 @@ extension ExecutionCommand {
         case .setGate(let command): type(of: command).requiredLevel
         case .answerStep(let command): type(of: command).requiredLevel
         case .dismissFailure(let command): type(of: command).requiredLevel
+        case .announceCode(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -189,6 +190,7 @@ extension ExecutionCommand {
         case .setGate(let command): command.runTarget
         case .answerStep(let command): command.runTarget
         case .dismissFailure(let command): command.runTarget
+        case .announceCode(let command): command.runTarget
         }
     }
     var needsNamespace: Bool {
@@ -282,6 +284,7 @@ extension ExecutionCommand {
         case .setGate(let command): command.needsNamespace
         case .answerStep(let command): command.needsNamespace
         case .dismissFailure(let command): command.needsNamespace
+        case .announceCode(let command): command.needsNamespace
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -375,6 +378,7 @@ extension ExecutionCommand {
         case .setGate(let command): command.receivers(from: run)
         case .answerStep(let command): command.receivers(from: run)
         case .dismissFailure(let command): command.receivers(from: run)
+        case .announceCode(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -468,6 +472,7 @@ extension ExecutionCommand {
         case .setGate(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .answerStep(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .dismissFailure(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .announceCode(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -561,6 +566,7 @@ extension ExecutionCommand {
         case .setGate(let command): command.expectedTasks
         case .answerStep(let command): command.expectedTasks
         case .dismissFailure(let command): command.expectedTasks
+        case .announceCode(let command): command.expectedTasks
         }
     }
     package var traits: CommandTraits {
@@ -654,6 +660,7 @@ extension ExecutionCommand {
         case .setGate(let command): command.traits
         case .answerStep(let command): command.traits
         case .dismissFailure(let command): command.traits
+        case .announceCode(let command): command.traits
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -747,6 +754,7 @@ extension ExecutionCommand {
         case .setGate(let command): try command.apply(in: engine, &change)
         case .answerStep(let command): try command.apply(in: engine, &change)
         case .dismissFailure(let command): try command.apply(in: engine, &change)
+        case .announceCode(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, inherited: RunVersioning? = nil, outcome: ScheduleOutcome? = nil, followsTimeGap: Bool = false) -> Self {
@@ -1015,5 +1023,8 @@ extension ExecutionCommand {
     }
     @inlinable package static func dismissFailure(execution: Temporal.WorkflowExecution? = nil, reason: String = "") -> Self {
         .dismissFailure(.init(execution: execution, reason: reason))
+    }
+    @inlinable package static func announceCode(owner: NodeID = 0, workflows: [RegisteredCode] = []) -> Self {
+        .announceCode(.init(owner: owner, workflows: workflows))
     }
 }

@@ -45,6 +45,7 @@ package struct PausePart: RunPart {
     func end(
         _ request: Temporal.UnpauseWorkflowExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
+        if run.isSwiftWorkflow, change.rules.resumesStalledRuns { return try run.swift.resume(request, change) }
         try requireWorker()
         if run.state.pauses.contains(where: { request.requestID.repeats($0.unpauseRequestID) }) {
             reached("the end of a workflow's pause is repeated")

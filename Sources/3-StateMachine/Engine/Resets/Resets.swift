@@ -75,6 +75,7 @@ struct Resets {
         let run = engine.starts.insert(next.state, after: newest, &change)
         run.history = next.history
         run.resetMemory = next.flaw.map { "event \($0.eventID): \($0.problem)" }
+        run.state.function?.namesCalls = base.state.function?.namesCalls == true
         run.swift.followHistory()
         ExternalPayloads(run: run).count(inheritedFrom: base)
         run.state.limitsBox = base.state.limitsBox

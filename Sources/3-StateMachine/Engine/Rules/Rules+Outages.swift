@@ -8,4 +8,10 @@ extension Rules {
     var takesAttemptsBack: Bool { isLevel10 }
     /// A step can ask that only a report or the lease ends its attempts. Before: the timeout ended them, too.
     var waitsForOverdueAttempts: Bool { isLevel10 }
+    /// The calls of new Swift runs have marks, and their keys follow names. Before: both followed positions.
+    package var namesCalls: Bool { isLevel10 }
+    /// An operator resumes a stalled Swift run, and nothing else one that has stopped a node. Before: each new owner tried again.
+    package var resumesStalledRuns: Bool { isLevel10 }
+    /// The group knows which Swift workflows each member has. Before: all were taken to have the same.
+    package var hasCatalog: Bool { isLevel10 }
 }

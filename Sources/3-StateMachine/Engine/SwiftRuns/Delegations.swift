@@ -16,10 +16,11 @@ extension SwiftCommands {
         var delegation = asked
         if !engine.rules.obeysAllFields { (delegation.isSignal, delegation.parentEnd) = (false, .unspecified) }
         if !engine.rules.pausesSteps { delegation.onMaxAttempts = "" }
-        let record = HistoryEvent(
+        var record = HistoryEvent(
             position: delegation.position, kind: delegation.kind,
             key: delegation.key, value: nil, failure: "", attempt: 1, epoch: delegation.epoch, index: change.index,
             timeMilliseconds: change.now, fireAtMilliseconds: 0, isPending: true)
+        record = function.marking(record, delegation.call)
         if try function.known(record) != nil { return .alreadyRecorded }
         if delegation.isSignal {
             let limits = change.limits

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralMessages
 import RaftoralModel
 import RaftoralProtobuf
 import RaftoralTemporalMessages
@@ -11,6 +12,9 @@ import RaftoralTemporalMessages
 // A marker's `details` has `place`, the JSON object `{"position":…,"epoch":…,"attempt":…}`, and `result`. A failure is
 // in `failure`; `result` then contains the error itself if its type is known. A wait receives the oldest signal or
 // accepted update of its name that no earlier wait has received. A bound compensation has the key of its step in `undoes`.
+//
+// The marks of a call are `"call":[ANCHOR,TRAITS,KEY NUMBER]` at the end of `place`, and the detail `id`. A name with marks is
+// `POSITION-EPOCH-ANCHOR-TRAITS-LENGTH/KEY/ID`, where LENGTH counts the bytes of the key.
 
 extension Payload {
     /// `temporal.api.common.v1.Payloads` with this one alone.
@@ -78,13 +82,8 @@ extension HistoryEvent {
                 fields.field(FailureField.message) { $0.write(failure) }
             }
         }
-        if !undoneKey.isEmpty {
-            marker.field(MarkerField.details) { entry in
-                let key = Payload(encoding: "binary/plain", data: Array(undoneKey.utf8))
-                entry.field(MapEntryField.value) { key.write(to: &$0) }
-                entry.field(MapEntryField.key) { $0.write(literal: "undoes") }
-            }
-        }
+        if !undoneKey.isEmpty { marker.writeDetail("undoes", undoneKey) }
+        if !call.id.isEmpty { marker.writeDetail("id", call.id) }
         marker.field(MarkerField.details) { entry in
             entry.field(MapEntryField.value) { list in
                 list.field(PayloadsField.payloads) { payload in
@@ -103,6 +102,15 @@ extension HistoryEvent {
 
     private func writePlace(to json: inout FieldWriter) {
         json.write(literal: "}")
+        if !call.isEmpty {
+            json.write(literal: "]")
+            json.write(digitsOf: call.keyNumber)
+            json.write(literal: ",")
+            json.write(digitsOf: UInt64(call.traitBits))
+            json.write(literal: ",")
+            json.write(digitsOf: UInt64(call.anchor))
+            json.write(literal: ",\"call\":[")
+        }
         if hasUsedUpAttempts, begunCount > 0 { json.write(literal: ",\"exhausted\":1") }
         if begunCount > 0 {
             json.write(digitsOf: UInt64(begunCount))
@@ -117,7 +125,12 @@ extension HistoryEvent {
     }
 
     /// Names a timer, an activity or a child.
-    var eventID: String { "\(position)-\(epoch)/\(key)" }
+    var eventID: String {
+        let marks = call.isEmpty ? "" : "-\(call.anchor)-\(call.traitBits)-\(key.utf8.count)"
+        return "\(position)-\(epoch)\(marks)/\(keyWithID)"
+    }
+
+    var keyWithID: String { call.id.isEmpty ? key : "\(key)/\(call.id)" }
 
     /// Nil when the event is neither a marker nor the start of a timer of a function.
     init?(_ event: Temporal.HistoryEvent) {
@@ -129,7 +142,8 @@ extension HistoryEvent {
             guard name.count == 2, let kind = HistoryEventKind.allCases.first(where: { $0.description == name[0] }),
                 let place = marker.details["place"].flatMap(Payload.init(list:))
             else { return nil }
-            let numbers = Self.numbers(in: place.data)
+            let end = place.data.firstIndex(of: UInt8(ascii: "[")) ?? place.data.count
+            let numbers = Self.numbers(in: Array(place.data[..<end]))
             guard (3...5).contains(numbers.count) else { return nil }
             let failed = marker.failure.isEmpty ? nil : try? Temporal.Failure(decoding: marker.failure)
             self.init(
@@ -141,9 +155,11 @@ extension HistoryEvent {
             if numbers.count >= 4 { begunCount = UInt32(clamping: numbers[3]) }
             hasUsedUpAttempts = numbers.count == 5
             if case .applicationFailureInfo(let info)? = failed?.failureInfo { isFinal = info.nonRetryable }
-            if let key = marker.details["undoes"].flatMap(Payload.init(list:)) {
-                undoneKey = String(decoding: key.data, as: UTF8.self)
+            func text(_ detail: String) -> String {
+                String(decoding: marker.details[detail].flatMap(Payload.init(list:))?.data ?? [], as: UTF8.self)
             }
+            undoneKey = text("undoes")
+            call = CallMarks(numbers: Self.numbers(in: Array(place.data[end...])), id: text("id")) ?? CallMarks()
         case .timerStartedEventAttributes(let timer):
             self.init(.timer, named: timer.timerID, index, time)
             fireAtMilliseconds = time.saturatingSum(timer.startToFireTimeout.milliseconds)
@@ -162,11 +178,16 @@ extension HistoryEvent {
     private init?(_ kind: HistoryEventKind, named id: String, _ index: LogIndex, _ milliseconds: Int64) {
         let parts = id.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
         let numbers = Self.numbers(in: Array((parts.first ?? "").utf8))
-        guard parts.count == 2, numbers.count == 2 else { return nil }
+        guard parts.count == 2, numbers.count == 2 || numbers.count == 5 else { return nil }
         self.init(
             position: UInt32(clamping: numbers[0]), kind: kind, key: String(parts[1]), value: nil, failure: "",
             attempt: 1, epoch: Epoch(numbers[1]), index: index, timeMilliseconds: milliseconds, fireAtMilliseconds: 0,
             isPending: true)
+        guard numbers.count == 5 else { return }
+        let length = Int(clamping: numbers[4])
+        let subject = String(decoding: parts[1].utf8.dropFirst(length).dropFirst(), as: UTF8.self)
+        key = String(decoding: parts[1].utf8.prefix(length), as: UTF8.self)
+        call = CallMarks(id: subject, anchor: UInt32(clamping: numbers[2]), traitBits: UInt32(clamping: numbers[3]))
     }
 
     private static let waitPrefix = "within/"
@@ -201,6 +222,15 @@ extension HistoryEvent {
 }
 
 extension FieldWriter {
+    fileprivate mutating func writeDetail(_ name: String, _ text: String) {
+        field(MarkerField.details) { entry in
+            entry.field(MapEntryField.value) {
+                Payload(encoding: "binary/plain", data: Array(text.utf8)).write(to: &$0)
+            }
+            entry.field(MapEntryField.key) { $0.write(name) }
+        }
+    }
+
     /// The metadata of a payload whose encoding is `json/plain`.
     fileprivate mutating func writeJSONMetadata() {
         field(PayloadField.metadata) { entry in

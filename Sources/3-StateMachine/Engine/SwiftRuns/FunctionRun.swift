@@ -8,7 +8,7 @@ extension Execution { package var swift: SwiftPart { SwiftPart(run: self) } }
 
 /// A run that a function inside a node executes. The runtimes of nodes see it as a `WorkflowRun`, which follows from the state and the
 /// events: live, and when a store is read.
-/// - State: `swiftMemory`, `swiftPauses`.
+/// - State: `swiftMemory`, `swiftPauses`, `openSwiftSteps`.
 package struct SwiftPart: RunPart {
     package let run: Execution
 
@@ -35,6 +35,7 @@ package struct SwiftPart: RunPart {
         guard run.isSwiftWorkflow, run.history.count > 0 else { return }
         for id in 1...run.history.count { if let event = run.history.event(id) { follow(event) } }
         followPauses()
+        followOpenSteps()
         run.swiftMemory.effects = []
     }
 
@@ -53,7 +54,12 @@ package struct SwiftPart: RunPart {
                     trace: TraceContext(asked.trace)),
                 ApplyContext(group: run.id.group, index: run.id.index, timeMilliseconds: run.state.startedMilliseconds))
             (begun.uuid, begun.hasUniqueKeys) = (run.state.runID, asked.hasUniqueKeys)
-            begun.keyOrigins = asked.keyOrigins.map { StepKeys.Origin(name: $0.runID, end: $0.end) }
+            begun.keyOrigins = asked.keyOrigins.map {
+                StepKeys.Origin(
+                    name: $0.runID, end: $0.end, keyNumbers: Set($0.keyNumbers), keepsListed: $0.keepsListed)
+            }
+            begun.namesCalls = asked.namesCalls
+            begun.unexecutedEpoch = asked.unexecutedEpoch
             begun.epoch = asked.epoch
             begun.stalled = asked.stalled
             begun.isDue = run.state.firstTaskMilliseconds == 0
@@ -132,6 +138,7 @@ package struct SwiftPart: RunPart {
         run.history.append(record)
         run.trouble.clear(at: record.position)
         forgetPause(at: record.position)
+        closeStep(at: record.position)
         if record.isPending { return wait(for: record, change) }
         if record.kind == .answer { run.updates.answerUpdate(record, change) }
         run.function?.insert(record)
@@ -193,29 +200,14 @@ package struct SwiftPart: RunPart {
     /// Whether the run's failure is the `StepFailed` of a step that had no attempt left.
     private func isExhaustion(_ failure: String) -> Bool {
         run.function?.records.contains {
-            $0.hasUsedUpAttempts && failure.utf8.starts(with: "step \"\($0.key)\"".utf8)
+            $0.hasUsedUpAttempts && !$0.isFinal && failure.utf8.starts(with: "step \"\($0.key)\"".utf8)
         } == true
     }
 
-    /// A new owner begins a new epoch. It may have other code than the one that did not match.
-    func changeOwner(_ change: Command.OwnerChange) {
-        guard let function = run.function else { invariantBroken("the run is one of a function") }
-        run.swiftMemory.effects.append(
-            .ownerChanged(run.id, oldOwner: function.owner, oldIncarnation: function.ownerIncarnation))
-        function.owner = change.newOwner
-        function.ownerIncarnation = change.newOwnerIncarnation
-        function.epoch = Epoch(function.epoch.rawValue + 1)
-        function.stalled = ""
-        run.state.function = FunctionState(function)
-        run.trouble.clear()
-        run.swiftMemory.effects.append(.execute(run.id))
-    }
-
-    func stall(_ reason: String, _ change: borrowing Change) {
-        run.trouble.didStall(change)
-        run.function?.stalled = reason
-        run.state.function?.stalled = reason
-        run.swiftMemory.effects.append(.stalled(run.id))
+    /// A new run keeps the rules of its beginning.
+    func takeRules(_ rules: Rules) {
+        if rules.makesUniqueKeys { run.state.function?.hasUniqueKeys = true }
+        run.state.function?.namesCalls = rules.namesCalls
     }
 
     /// The time has come for the owner to begin.
@@ -232,7 +224,9 @@ extension FunctionState {
         self.init(
             version: run.version, owner: run.owner, ownerIncarnation: run.ownerIncarnation, epoch: run.epoch,
             stalled: run.stalled, trace: run.trace?.description ?? "", hasUniqueKeys: run.hasUniqueKeys,
-            keyOrigins: run.keyOrigins.map { Origin(runID: $0.name, end: $0.end) })
+            keyOrigins: run.keyOrigins.map {
+                Origin(runID: $0.name, end: $0.end, keyNumbers: $0.keyNumbers.ordered(), keepsListed: $0.keepsListed)
+            }, namesCalls: run.namesCalls, unexecutedEpoch: run.unexecutedEpoch)
     }
 
     /// The state of the next run, which the same owner begins.
@@ -244,6 +238,8 @@ extension FunctionState {
         next.keyOrigins = []
         next.hasUsedUpAttempts = false
         next.hasFinalFailure = false
+        next.unexecutedEpoch = 0
+        next.resumedEpoch = 0
         return next
     }
 }

@@ -18,10 +18,16 @@ struct SwiftCommands {
         case .start(let start): return try begin(start, &change)
         case .checkpoint(let checkpoint):
             let (run, function) = try owned(checkpoint.run, checkpoint.epoch)
+            var record = function.marking(HistoryEvent(checkpoint, change.context(in: engine.group)), checkpoint.call)
+            if function.namesCalls, checkpoint.announcement > 0 {
+                if try function.known(record) != nil { return .alreadyRecorded }
+                try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))
+                engine.update(run, &change) { run, _ in run.swift.open(record, announcement: checkpoint.announcement) }
+                return .recorded
+            }
             guard checkpoint.value != nil || !checkpoint.failure.isEmpty else {
                 throw .invalid("the checkpoint has neither a value nor a failure")
             }
-            var record = HistoryEvent(checkpoint, change.context(in: engine.group))
             if engine.rules.resumesSteps { record.begunCount = checkpoint.begunCount }
             if engine.rules.pausesSteps, record.kind == .step {
                 record.isFinal = checkpoint.isFinal && !record.failure.isEmpty
@@ -39,7 +45,7 @@ struct SwiftCommands {
             let duration = Temporal.Duration(milliseconds: Int64(clamping: timer.durationMilliseconds)).milliseconds
             let record = HistoryEvent(
                 timer, change.context(in: engine.group), fireAtMilliseconds: change.now + duration)
-            let known = try self.record(record, in: run, function, &change)
+            let known = try self.record(function.marking(record, timer.call), in: run, function, &change)
             if let known, !known.isPending { return .timerFired }
             return .timerStarted(fireAtMilliseconds: (known ?? record).fireAtMilliseconds)
         case .timerFire(let timer):
@@ -55,7 +61,8 @@ struct SwiftCommands {
                 failure: "", attempt: 1,
                 epoch: wait.epoch, index: change.index, timeMilliseconds: change.now,
                 fireAtMilliseconds: duration == 0 ? 0 : change.now + duration, isPending: true)
-            return try self.record(record, in: run, function, &change) == nil ? .recorded : .alreadyRecorded
+            let known = try self.record(function.marking(record, wait.call), in: run, function, &change)
+            return known == nil ? .recorded : .alreadyRecorded
         case .delegation(let delegation):
             let (run, function) = try owned(delegation.run, delegation.epoch)
             return try begin(delegation, of: run, function, &change)
@@ -72,7 +79,7 @@ struct SwiftCommands {
             let (run, function) = try owned(new.run, new.epoch)
             guard function.owner == new.oldOwner else { throw .staleEpoch(current: function.epoch) }
             if new.newOwner == .none { throw .invalid("the run's new owner is none") }
-            engine.update(run, &change) { run, _ in run.swift.changeOwner(new) }
+            engine.update(run, &change) { $0.swift.changeOwner(new, $1.rules) }
             return .ownerChanged(function.epoch)
         case .stall(let stall):
             let (run, function) = try owned(stall.run, stall.epoch)
@@ -157,6 +164,16 @@ struct SwiftCommands {
         }
         guard run.isRunning else { throw .runEnded(id, function.status) }
         return (run, function)
+    }
+}
+
+extension WorkflowRun {
+    func marking(_ record: consuming HistoryEvent, _ call: CallMarks?) -> HistoryEvent {
+        if namesCalls, let call {
+            record.call = call
+            if record.kind != .step { record.call.keyNumber = 0 }
+        }
+        return record
     }
 }
 

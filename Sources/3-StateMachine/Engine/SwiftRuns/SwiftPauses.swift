@@ -18,7 +18,7 @@ extension SwiftPart {
     /// An owner has to run the body of a step, although no event says so.
     var hasRetriedStep: Bool { pauses.contains { $0.step?.isExhausted == false } }
 
-    var byteCount: Int { run.state.swiftPauses.reduce(0) { $0 + ($1.step?.byteCount ?? 0) } }
+    var byteCount: Int { run.state.swiftPauses.reduce(openByteCount) { $0 + ($1.step?.byteCount ?? 0) } }
     var deadline: Int64? { pauses.compactMap(\.deadline).min() }
 
     func advance(_ change: inout Change) {
@@ -67,6 +67,7 @@ extension SwiftPart {
         case .fail:
             var record = record(of: pause, nil, change)
             record.isFinal = true
+            record.hasUsedUpAttempts = record.begunCount > 0
             end(by: record, change)
         case .retry, .unspecified, .unrecognized:
             pause.step?.endPause()
@@ -85,6 +86,7 @@ extension SwiftPart {
             fireAtMilliseconds: 0, isPending: false)
         if result == nil { record.begunCount = pause.begunCount }
         record.undoneKey = pause.undoneKey
+        record.call = run.function?.openSteps[pause.position]?.call ?? CallMarks()
         return record
     }
 
@@ -111,7 +113,8 @@ extension SwiftCommands {
         if let former, former.isExhausted || former.formerAttemptCount != exhaustion.formerAttemptCount {
             return .alreadyRecorded
         }
-        var step = PendingActivity(record, exhaustion, deadline: former?.closeDeadlineMilliseconds)
+        let hasActed = exhaustion.errorType == StepPause.unstorableType
+        var step = PendingActivity(record, exhaustion, deadline: hasActed ? nil : former?.closeDeadlineMilliseconds)
         guard run.activities.pausesWhenExhausted(step, change) else { return nil }
         try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))
         step.pause = ActivityPause(exhaustedAt: change.now, id: change.index.rawValue)
@@ -119,6 +122,7 @@ extension SwiftCommands {
             run.swift.keep(
                 SwiftPause(
                     position: record.position, begunCount: record.begunCount, step: step, undoneKey: record.undoneKey))
+            run.swift.open(record, announcement: 0)
             run.trouble.clear(at: record.position)
             run.swiftMemory.effects.append(.waiting(run.id))
         }
@@ -133,13 +137,16 @@ extension SwiftPause {
         return step.closeDeadlineMilliseconds
     }
 
-    fileprivate var view: StepPause {
+    var view: StepPause {
         let step = step ?? PendingActivity(attributes: .init())
-        return StepPause(
+        let failure = Temporal.Failure(reading: step.lastFailure)
+        var view = StepPause(
             name: step.attributes.activityType.name,
             attemptCount: UInt32(clamping: step.isExhausted ? step.attempt : step.formerAttemptCount),
-            failure: Temporal.Failure(reading: step.lastFailure)?.message ?? "unknown",
+            failure: failure?.message ?? "unknown",
             deadlineMilliseconds: step.closeDeadlineMilliseconds, isRetried: !step.isExhausted)
+        view.errorType = failure?.typeName ?? ""
+        return view
     }
 }
 
@@ -160,7 +167,7 @@ extension PendingActivity {
             nonRetryableErrorTypes: OnMaxAttempts(rawValue: exhaustion.onMaxAttempts).map { [$0.errorType] } ?? [])
         self.init(
             attributes: .init(
-                activityID: "\(record.position)/\(record.key)", activityType: .init(name: record.key),
+                activityID: "\(record.position)/\(record.keyWithID)", activityType: .init(name: record.key),
                 taskQueue: .init(name: Execution.functionQueue), scheduleToCloseTimeout: .init(limit: remaining),
                 retryPolicy: policy),
             attempt: Int32(clamping: record.attempt), scheduledMilliseconds: now, lastFailure: failure.encoded())

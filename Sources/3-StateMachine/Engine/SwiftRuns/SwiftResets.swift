@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralModel
 import RaftoralTemporalMessages
@@ -18,9 +19,27 @@ extension SwiftPart {
 
     func pass(toReset next: ResetRun, _: borrowing Change) {
         next.state.function = run.state.function?.successor
+        if let function = run.state.function, function.namesCalls {
+            next.state.function?.keyOrigins = function.keyOrigins + [origin(for: next)]
+            return
+        }
         guard let function = run.state.function, let repair = next.resumed else { return }
         next.state.function?.keyOrigins = function.keyOrigins.continued(
             by: function.hasUniqueKeys ? run.state.runID : run.id.description, upTo: Int64(repair.keptKeyCount))
+    }
+
+    /// A repair renews the keys of the steps that it forgets. An ordinary reset keeps only those of the steps before its point,
+    /// which their compensations need.
+    private func origin(for next: ResetRun) -> Origin {
+        let history = next.resumed == nil ? next.history : run.history
+        let staying = Set(next.resumed?.keptEventIDs ?? [])
+        let listed = stride(from: 1, through: history.count, by: 1).compactMap { id -> UInt64? in
+            guard let step = history.event(id)?.checkpoint, step.kind == .step else { return nil }
+            guard let repair = next.resumed else { return step.call.keyNumber }
+            let stays = staying.contains(id) || id <= next.history.count && !repair.blankedEventIDs.contains(id)
+            return step.position >= repair.keptKeyCount && !stays ? step.call.keyNumber : nil
+        }
+        return Origin(runID: run.state.runID, keyNumbers: Set(listed).ordered(), keepsListed: next.resumed == nil)
     }
 
     func obstacle(to _: Move) -> Move.Obstacle? {

@@ -117,6 +117,8 @@ struct Explanation {
         case .workflowTaskFails:
             switch group.cause {
             case Wait.nonDeterminism: return "\(type) no longer replays\(failure(Wait.nonDeterminism))"
+            case Wait.stoppedNode, Wait.ambiguousCall, Wait.unstorableValue, Wait.endlessLoop:
+                return "\(type) has stalled\(failure())"
             case Wait.unknownType: return "Unknown workflow type \(type)\(failure())"
             case Wait.timeout: return "The workflow task of \(type) keeps timing out\(failure())"
             default: return "The \(isSwift ? "code" : "workflow task") of \(type) keeps failing\(failure(group.cause))"
@@ -236,16 +238,21 @@ struct Explanation {
         switch group.cause {
         case Wait.nonDeterminism:
             isSwift
-                ? "Deploy the previous code, and guard the change with a patch or a new version."
+                ? "Deploy the code with which these runs began, and guard the change with a patch or a new version."
                 : "Deploy the previous code, and guard the change with a patch. To keep the new code, 'raftoral workflow repair --dry-run' says whether a repair is safe."
         case Wait.unknownType:
             isSwift
-                ? "Register the workflow on all nodes."
+                ? "Start a node that registers the workflow."
                 : "Register the type with the workers of \(queue). If the name is a mistake, terminate these workflows."
         case Wait.timeout: "Look for workflow code that blocks, and check the workers' logs."
         case Self.unfitResult:
             "Deploy code that accepts the stored result. If an operator has given a wrong one, you can instead reset the workflow "
                 + "to before the step, if that may run again with its key. Give --event the WorkflowTaskCompleted event before it."
+        case Wait.stoppedNode:
+            "Find the cause in that node's output. Deploy a fix and use 'raftoral workflow resume ID', or terminate the workflow."
+        case Wait.ambiguousCall:
+            "Deploy the previous code, if that worked. Otherwise deploy code in which the calls that have run keep their names, "
+                + "and the others get another name and ids."
         case Wait.codec: "Give all nodes the codec and its keys, and restart them."
         default: "Fix the code and deploy it. The workflows then continue automatically."
         }

@@ -173,7 +173,7 @@ struct ScheduleCalls {
         definition.action.retryPolicy = start.retryPolicy
         guard action.taskQueue?.name == Execution.functionQueue else { return nil }
         let type = action.workflowType.name
-        guard let version = workflows.highestVersion(of: type) else {
+        guard let version = workflows.hosts.highestVersion(of: type) else {
             return "node \(workflows.node.id) has no Swift workflow '\(type)': check the name, or register it"
         }
         definition.functionVersion = version

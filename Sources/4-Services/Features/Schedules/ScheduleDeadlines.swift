@@ -65,8 +65,9 @@ extension Workflows {
         var command = ExecutionCommand.AdvanceSchedule(
             scheduleID: schedule.id, workflowID: target, runID: node.makeRunID())
         if definition.functionVersion > 0 {
-            command.functionVersion = highestVersion(of: definition.action.workflowType.name) ?? 0
-            (command.owner, command.ownerIncarnation) = (node.id, node.incarnation)
+            let first = firstState(ofSwift: definition.action.workflowType.name)
+            command.functionVersion = first.version
+            (command.owner, command.ownerIncarnation) = (first.owner, first.ownerIncarnation)
         }
         group.propose(.advanceSchedule(command), in: namespace.name) { completion((try? $0.get()) == .done) }
     }

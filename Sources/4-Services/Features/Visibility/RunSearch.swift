@@ -22,6 +22,8 @@ struct SearchScope: Sendable {
     var owned = OwnedRows(nil)
     /// The group's time when the search began.
     var milliseconds: Int64 = 0
+    /// The choice of the namespace.
+    var pausesSteps = false
 }
 
 extension SearchScope {
@@ -30,7 +32,7 @@ extension SearchScope {
             namespace: kind.section(of: namespace.number),
             expiryMilliseconds: namespace.expiry(at: engine.newestMilliseconds),
             registered: namespace.record.searchAttributes, group: engine.group, pollers: pollers, name: namespace.name,
-            range: namespace.range, owned: OwnedRows(namespace))
+            range: namespace.range, owned: OwnedRows(namespace), pausesSteps: namespace.record.onMaxAttempts == .pause)
     }
 }
 

@@ -16,11 +16,13 @@ struct OwnerLosses {
 
     var count: Int { byRun.count }
 
-    mutating func record(_ effect: Effect, _ runs: (any FunctionRuns)?) {
+    mutating func record(_ effect: Effect, _ runs: (any FunctionRuns)?, _ hosts: CodeHosts? = nil) {
         switch effect {
-        case .ownerChanged(let run, let former, _):
+        case .ownerChanged(let run, let former, let incarnation):
             // A node that claims its own run for its present life has not lost it to another.
-            guard let owner = runs?.run(run)?.owner, owner != former else { return }
+            guard let moved = runs?.run(run), moved.owner != former else { return }
+            // Nor has one that never executed it.
+            guard incarnation != 0, hosts?.has(moved.type, version: moved.version, on: former) != false else { return }
             byRun[run, default: Losses()].count += 1
             byRun[run]?.isNew = true
         case .checkpointRecorded(let run, _), .waiting(let run), .completed(let run, _), .ended(let run),

@@ -8,12 +8,15 @@ import RaftoralRuntime
 /// Decides which node executes each Swift run, and executes those of this node.
 ///
 /// It compares states and does not follow events: a run whose owner is gone gets another one, and a run that this node owns from an
-/// earlier incarnation is claimed for this one.
+/// earlier incarnation is claimed for this one. A node passes on the runs whose code it lacks. While no node with that code is up,
+/// the leader keeps them.
 final class RunOwnership {
     /// A start applies its log once more. An earlier incarnation has logged the failures that are older than this.
     static let recentFailureMilliseconds: Int64 = 60_000
 
     let runtime: WorkflowRuntime
+    let hosts: CodeHosts
+    private let quarantine: RunQuarantine
     private let group: any Group
     private let node: NodeContext
     private let machine: EngineMachine
@@ -27,6 +30,8 @@ final class RunOwnership {
     init(_ group: any Group, _ machine: EngineMachine, registry: WorkflowRegistry) {
         let (node, environment) = (group.node, group.node.environment)
         (self.group, self.node, self.machine) = (group, node, machine)
+        hosts = CodeHosts(group, machine, registry: registry)
+        quarantine = RunQuarantine(group, machine, files: registry.fatalRuns)
         runtime = WorkflowRuntime(
             node: node.id, incarnation: node.incarnation, runs: machine, registry: registry,
             executor: environment.executor,
@@ -55,6 +60,9 @@ final class RunOwnership {
             machine.engine.split != nil && machine.engine.cache[$0.index]?.namespace?.isFrozen == true
         }
         runtime.pausesSteps = { machine.engine.rules.pausesSteps }
+        runtime.choiceOfNamespace = { machine.engine.cache[$0.index]?.namespace?.record.onMaxAttempts }
+        runtime.isBarred = quarantine.bars
+        quarantine.onRelease = { [weak runtime] in runtime?.resumePassedOver() }
         runtime.onMessage = log("a run does not advance")
         runtime.onMisuse = log("a call of a workflow did nothing")
         runtime.parksOverEvents = node.configuration.injectedBugs.contains(.parksOverEvents)
@@ -91,7 +99,8 @@ final class RunOwnership {
     func handle(_ effects: [Effect]) {
         runtime.handle(effects)
         for effect in effects {
-            losses.record(effect, machine)
+            losses.record(effect, machine, hosts)
+            if case .execute(let id) = effect { claimAtOnce(id) }
             switch effect {
             case .ended(let run): logFailure(of: run)
             case .ownerChanged: node.reconcileSoon()
@@ -137,12 +146,19 @@ final class RunOwnership {
 
     // MARK: - Owners
 
+    private var mayPropose: Bool {
+        node.phase == .running && group.leader != .none && group.takesCommands && !machine.engine.awaitsCommit
+    }
+
     func reconcile(now: Nanoseconds) {
-        guard node.phase == .running, group.leader != .none, group.takesCommands, !machine.engine.awaitsCommit else {
-            return
-        }
+        guard mayPropose else { return }
         readLastIndexOfEarlierIncarnations()
-        if !group.isRemoved { claimOwnRuns() }
+        if !group.isRemoved {
+            hosts.announce()
+            quarantine.reconcile()
+            claimOwnRuns()
+            passOnUnregisteredRuns()
+        }
         if group.isLeader { reassignRuns(now: now) }
     }
 
@@ -171,6 +187,32 @@ final class RunOwnership {
             }
             changeOwner(of: run, to: node.id)
         }
+    }
+
+    /// A node without the code has started the run for this one.
+    private func claimAtOnce(_ id: RunID) {
+        guard let run = machine.run(id), run.ownerIncarnation == 0, run.owner == node.id, run.epoch == 1,
+            run.status == .running, node.incarnation == 1 || lastIndexOfEarlierIncarnations != nil, mayPropose,
+            !claimsInFlight.contains(id), claimsInFlight.count < limits.claimBatchCountMax
+        else { return }
+        changeOwner(of: run, to: node.id)
+    }
+
+    private func passOnUnregisteredRuns() {
+        // Until the others know what this node lacks, they might pass the runs back.
+        guard claimsInFlight.count < limits.claimBatchCountMax, hosts.isAnnounced else { return }
+        let runs = runtime.unregistered.runs(limit: limits.claimBatchCountMax) {
+            !hosts.members(with: $0, version: $1).isEmpty
+        }
+        withRuns(runs, of: node.id) { [self] run in
+            guard runtime.unregistered.contains(run.id), let host = host(for: run) else { return }
+            changeOwner(of: run, to: host, isUnexecuted: true)
+        }
+    }
+
+    private func host(for run: WorkflowRun) -> NodeID? {
+        let members = hosts.members(with: run.type, version: run.version)
+        return members.isEmpty ? nil : members[Int(run.id.index.rawValue % UInt64(members.count))]
     }
 
     /// Gives `body` those of the runs that the owner still has, at once or when they have been fetched.
@@ -210,7 +252,7 @@ final class RunOwnership {
                 machine.engine.functions(ownedBy: owner, limit: limits.claimBatchCountMax + losses.count), of: owner
             ) { [self] run in
                 if isStranger(owner) || mayLose(run, after: failure) {
-                    changeOwner(of: run, to: able[Int(run.id.index.rawValue % UInt64(able.count))])
+                    changeOwner(of: run, to: host(for: run) ?? node.id)
                 }
             }
         }
@@ -237,15 +279,16 @@ final class RunOwnership {
         return false
     }
 
-    private func changeOwner(of run: WorkflowRun, to owner: NodeID) {
+    private func changeOwner(of run: WorkflowRun, to owner: NodeID, isUnexecuted: Bool = false) {
         // Another node claims the run for its present incarnation itself.
         let change = Command.OwnerChange(
             run: run.id, oldOwner: run.owner, newOwner: owner,
             newOwnerIncarnation: owner == node.id ? node.incarnation : 0,
-            reason: .nodeFailure, epoch: run.epoch)
+            reason: .nodeFailure, epoch: run.epoch, isUnexecuted: isUnexecuted)
         claimsInFlight.insert(run.id)
         node.log(
-            .info, "changing owner", of: run, ["from": "\(run.owner)", "to": "\(owner)", "reason": "\(change.reason)"])
+            run.epoch == 1 && run.ownerIncarnation == 0 ? .debug : .info, "changing owner", of: run,
+            ["from": "\(run.owner)", "to": "\(owner)", "reason": "\(change.reason)"])
         // Whatever the answer, the next pass sees the state.
         group.propose(.ownerChange(change)) { [self] _ in claimsInFlight.remove(change.run) }
     }

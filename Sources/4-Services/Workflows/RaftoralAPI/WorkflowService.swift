@@ -14,7 +14,7 @@ package struct WorkflowService: NamespaceService {
     }
 
     func register(on router: Router) {
-        serve(Self.start, on: router)
+        serve(Self.start(_:_:), on: router)
         serve(Self.result, on: router)
         serve(Self.describe, on: router)
         serve(Self.delete, on: router)
@@ -58,16 +58,22 @@ package struct WorkflowService: NamespaceService {
 
     // MARK: - Start
 
-    func start(_ call: any ServiceCall, _ request: StartWorkflowRequest) {
+    func start(_ call: any ServiceCall, _ request: StartWorkflowRequest) { start(call, request, isCurrent: false) }
+
+    private func start(_ call: any ServiceCall, _ request: StartWorkflowRequest, isCurrent: Bool) {
         guard !request.type.isEmpty else { return call.fail(.invalidArgument, "workflow_type is empty") }
-        let registry = workflows.registry
-        let version = request.version == 0 ? registry.highestVersion(of: request.type) : request.version
-        guard let version, registry.contains(request.type, version: version) else {
+        let hosts = workflows.hosts
+        let version = request.version == 0 ? hosts.highestVersion(of: request.type) : request.version
+        guard let version, let owner = hosts.firstOwner(of: request.type, version: version) else {
+            // This node may not have heard of the member that has it yet.
+            if !isCurrent, workflows.group.leader != .none, workflows.group.members.count > 1 {
+                return workflows.read(for: call) { _ in self.start(call, request, isCurrent: true) }
+            }
             let asked = request.version == 0 ? "" : " version \(request.version)"
             return call.fail(
                 .notFound,
                 "workflow type '\(request.type)'\(asked) is not registered on node \(node.id); it has: "
-                    + registry.types.joined(separator: ", "))
+                    + hosts.knownTypes)
         }
         if let options = request.options, !accept(options, call) { return }
         guard workflows.obstacleToUniqueKeys == nil else {
@@ -79,8 +85,8 @@ package struct WorkflowService: NamespaceService {
         let start = Command.Start(
             workflowID: workflows.workflowID(of: request),
             type: request.type,
-            version: version, input: request.input ?? Payload(data: []), owner: node.id,
-            ownerIncarnation: node.incarnation,
+            version: version, input: request.input ?? Payload(data: []), owner: owner.node,
+            ownerIncarnation: owner.incarnation,
             requestID: request.requestID, trace: call.trace, namespace: namespace == defaultNamespace ? "" : namespace,
             options: request.options, seed: node.random.next(), principal: call.principal)
         begin(start, for: call, RoomWait())
@@ -183,8 +189,14 @@ package struct WorkflowService: NamespaceService {
     func describe(_ call: any ServiceCall, _ request: DescribeWorkflowRequest) {
         find(request, stale: request.stale, includesExported: true, call) { run in
             // An ended Swift run has its checkpoints only in its history.
-            guard run.isSwiftWorkflow, !run.isRunning else { return call.respond(run.ownDescription) }
-            runs.withHistory(of: run, for: call) { call.respond(run.ownDescription) }
+            if run.isSwiftWorkflow, !run.isRunning {
+                return runs.withHistory(of: run, for: call) { call.respond(run.ownDescription) }
+            }
+            var answer = run.ownDescription
+            if answer.nextIdempotencyKey.isEmpty, let key = workflows.ownership.runtime.keyOfRunningStep(of: run.id) {
+                answer.nextIdempotencyKey = key
+            }
+            call.respond(answer)
         }
     }
 }
@@ -198,7 +210,7 @@ extension WorkflowSummary {
             version: swift?.version ?? 0, status: state.status.workflowStatus, ownerNodeID: swift?.owner ?? .none,
             epoch: swift?.epoch ?? 0, startedMilliseconds: state.startedMilliseconds,
             endedMilliseconds: state.closedMilliseconds, checkpointCount: UInt32(clamping: checkpointCount),
-            stalled: run.slot.awaitedLimit.map { "waits for \($0)" } ?? swift?.stalled ?? "",
+            stalled: run.slot.awaitedLimit.map { "waits for \($0)" } ?? run.swift.stallReason,
             isContinued: state.status == .continuedAsNew, runUUID: state.runID,
             taskQueue: swift == nil ? run.request.taskQueue.name : "")
     }
@@ -214,7 +226,9 @@ extension Execution {
             trace: whole?.trace,
             cancelLogIndex: whole?.cancelIndex ?? 0, cancelReason: whole?.cancelReason ?? "", memo: memo,
             searchAttributes: searchAttributes, furtherArguments: furtherArguments,
-            nextIdempotencyKey: function == nil ? "" : whole?.nextIdempotencyKey ?? "", isExported: isExported)
+            nextIdempotencyKey: function == nil ? "" : whole?.nextIdempotencyKey ?? "", isExported: isExported,
+            namesCalls: whole?.namesCalls == true, openSteps: whole?.openCheckpoints ?? [],
+            isRepaired: whole?.isRepaired == true)
     }
 
     /// The run of a worker has no checkpoints. Its open activities and children stand in for them, by the ids of their events.
@@ -236,9 +250,21 @@ extension Execution {
 extension WorkflowRun {
     fileprivate var checkpoints: [CheckpointSummary] { records.map { CheckpointSummary($0, StepKeys(self)) } }
 
+    fileprivate var openCheckpoints: [CheckpointSummary] {
+        openSteps.ordered { $0.key < $1.key }.map { position, step in
+            CheckpointSummary(
+                position: position, key: step.name, kind: HistoryEventKind.step.description,
+                failure: pauses[position]?.failure ?? "", epoch: epoch,
+                attempt: max(step.attempt, pauses[position]?.attemptCount ?? 0), logIndex: step.index, isPending: true,
+                idempotencyKey: StepKeys(self)[position, number: step.call.keyNumber], id: step.call.id,
+                marks: step.call.text)
+        }
+    }
+
     /// A step that is executing, or whose run was ended meanwhile, has no record, and may have had its effect all the same.
     fileprivate var nextIdempotencyKey: String {
         guard status != .completed else { return "" }
+        if namesCalls { return openCheckpoints.first?.idempotencyKey ?? "" }
         let gap = records.indices.first { records[$0].position != $0 } ?? records.count
         return StepKeys(self)[UInt32(clamping: gap)]
     }
@@ -250,6 +276,7 @@ extension CheckpointSummary {
             position: record.position, key: record.key, kind: record.kind.description, value: record.value,
             failure: record.failure, epoch: record.epoch, attempt: record.attempt, logIndex: record.index,
             recordedMilliseconds: record.timeMilliseconds, isPending: record.isPending,
-            idempotencyKey: record.kind == .step ? keys[record.position] : "")
+            idempotencyKey: record.kind == .step ? keys[record] : "", id: record.call.id, marks: record.call.text,
+            durationMilliseconds: record.durationMilliseconds)
     }
 }

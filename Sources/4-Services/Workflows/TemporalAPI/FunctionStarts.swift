@@ -17,7 +17,7 @@ extension TemporalService {
         guard function.version > 0 else {
             call.fail(
                 .invalidArgument,
-                "node \(node.id) has no Swift workflow '\(type)'; it has: \(workflows.registry.types.joined(separator: ", "))"
+                "node \(node.id) has no Swift workflow '\(type)'; it has: \(workflows.hosts.knownTypes)"
             )
             return nil
         }
@@ -44,11 +44,19 @@ extension TemporalService {
         return functions
     }
 
-    /// In its newest version, executed by this node. Version 0: the node does not have it.
     private func function(_ type: String, _ call: any ServiceCall) -> FunctionState {
-        FunctionState(
-            version: workflows.registry.highestVersion(of: type) ?? 0, owner: node.id,
-            ownerIncarnation: node.incarnation,
-            epoch: 1, trace: call.trace?.description ?? "")
+        var state = workflows.firstState(ofSwift: type)
+        state.trace = call.trace?.description ?? ""
+        return state
+    }
+}
+
+extension Workflows {
+    /// Of a new run in the newest version. Version 0: no member has had the workflow.
+    package func firstState(ofSwift type: String) -> FunctionState {
+        let version = hosts.highestVersion(of: type) ?? 0
+        let owner =
+            hosts.firstOwner(of: type, version: version) ?? RunOwner(node: node.id, incarnation: node.incarnation)
+        return FunctionState(version: version, owner: owner.node, ownerIncarnation: owner.incarnation, epoch: 1)
     }
 }

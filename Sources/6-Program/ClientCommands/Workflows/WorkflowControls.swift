@@ -69,7 +69,8 @@ extension WorkflowCommands {
 
     struct Unpause: ClientCommand {
         static let info = CommandInfo(
-            name: "unpause", summary: "Resume a paused workflow.", aliases: ["resume"])
+            name: "unpause", summary: "Resume a paused workflow, or a Swift workflow that has stalled.",
+            aliases: ["resume"])
 
         @Include var options: ClientOptions
         @Include var target: RunTarget

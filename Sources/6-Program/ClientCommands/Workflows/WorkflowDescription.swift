@@ -137,9 +137,10 @@ extension WorkflowCommands {
             }
             section(
                 ["POSITION", "KIND", "KEY", "EPOCH", "ATTEMPT", "LOG INDEX", "IDEMPOTENCY KEY", "VALUE"],
-                answer.checkpoints.map {
+                (answer.checkpoints + answer.openSteps).map {
                     [
-                        "\($0.position)", $0.kind, $0.key, "\($0.epoch)", "\($0.attempt)", "\($0.logIndex)",
+                        "\($0.position)", $0.kind, $0.id.isEmpty ? $0.key : "\($0.key) [\($0.id)]", "\($0.epoch)",
+                        "\($0.attempt)", "\($0.logIndex)",
                         $0.idempotencyKey.isEmpty ? "-" : $0.idempotencyKey,
                         $0.failure.isEmpty ? $0.value.map(readableText) ?? "-" : "✗ \($0.failure)",
                     ]

@@ -10,7 +10,7 @@ extension WorkflowCommands {
         static let info = CommandInfo(
             name: "reset", summary: "Repair a workflow from its failed step, or reset it to another point.",
             details: """
-                By default this is a repair: a new run keeps all that happened, and gives the failed steps one more attempt. \
+                By default this is a repair: a new run keeps all that happened, and gives the failed steps their attempts anew. \
                 After a non-determinism error it continues from before the event that the error names. The command first shows \
                 how the new run will differ. If the workflow is running, that run is terminated.
                 """, aliases: ["repair", "retry"])

@@ -77,6 +77,9 @@ struct WorkflowView: Encodable {
         var logIndex: UInt64
         var isPending: Bool
         var idempotencyKey: String?
+        var id: String?
+        var marks: String?
+        var durationMilliseconds: Int64?
     }
 
     var summary: SummaryView
@@ -93,6 +96,9 @@ struct WorkflowView: Encodable {
     var cancelLogIndex: UInt64
     var cancelReason: String
     var checkpoints: [Checkpoint]
+    var openSteps: [Checkpoint]?
+    var namesCalls: Bool?
+    var isRepaired: Bool?
     var pendingActivities: [PendingActivityView]
     var calls: [CallView]
     var memo, searchAttributes: [String: ActivityView.Value]
@@ -118,13 +124,24 @@ struct WorkflowView: Encodable {
         tracestate = answer.trace?.tracestate
         cancelLogIndex = answer.cancelLogIndex.rawValue
         cancelReason = answer.cancelReason
-        checkpoints = answer.checkpoints.map {
-            Checkpoint(
-                position: $0.position, kind: $0.kind, key: $0.key, value: $0.value.map(payloadText),
-                valueJSON: EmbeddedJSON($0.value), failure: $0.failure, epoch: $0.epoch.rawValue, attempt: $0.attempt,
-                logIndex: $0.logIndex.rawValue, isPending: $0.isPending,
-                idempotencyKey: $0.idempotencyKey.isEmpty ? nil : $0.idempotencyKey)
-        }
+        checkpoints = answer.checkpoints.map(Checkpoint.init)
+        openSteps = answer.openSteps.isEmpty ? nil : answer.openSteps.map(Checkpoint.init)
+        namesCalls = answer.namesCalls ? true : nil
+        isRepaired = answer.isRepaired ? true : nil
+    }
+}
+
+extension WorkflowView.Checkpoint {
+    fileprivate init(_ call: CheckpointSummary) {
+        self.init(
+            position: call.position, kind: call.kind, key: call.key, value: call.value.map(payloadText),
+            valueJSON: EmbeddedJSON(call.value), failure: call.failure, epoch: call.epoch.rawValue,
+            attempt: call.attempt,
+            logIndex: call.logIndex.rawValue, isPending: call.isPending,
+            idempotencyKey: call.idempotencyKey.isEmpty ? nil : call.idempotencyKey,
+            id: call.id.isEmpty ? nil : call.id,
+            marks: call.marks.isEmpty ? nil : call.marks,
+            durationMilliseconds: call.durationMilliseconds == 0 ? nil : call.durationMilliseconds)
     }
 }
 

@@ -22,12 +22,10 @@ enum SwiftCode {
     private static func failTwice(_ token: StepToken) throws { if token.attempt <= 2 { throw Outage() } }
 
     static func register(in registry: inout WorkflowRegistry) {
-        // Its step fails twice, and then returns a value that the code cannot read back.
+        // Its step fails twice. Then it records a value that it cannot read back.
         registry.register(Auditor.stallingType) { (context, _: String) in
-            try await context.step("write", retry: .init(attemptCountMax: .max)) { token -> Unreadable in
-                guard token.attempt > 2 else { throw Unreadable() }
-                return Unreadable()
-            }
+            try await context.step("write", retry: .init(attemptCountMax: .max)) { try failTwice($0) }
+            return try await context.checkpoint("unreadable", Unreadable())
         }
         // Each step and compensation pauses, unless an answer ends it earlier.
         registry.register(Auditor.pausingType) { (context, _: String) in

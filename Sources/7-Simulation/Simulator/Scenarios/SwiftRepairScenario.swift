@@ -11,9 +11,9 @@ enum SwiftRepairScenario {
         registry.register("repairable") { (context, _: Int) in
             let first = try await context.step("reserve") { token in ["\(token.run)", "\(token)"] }
             return try await context.step("charge") { token -> Int in
-                var reserving = token
-                reserving.position = 0
-                guard "\(reserving)" == first[1] else { throw NonRetryable(WorkflowFailure("the key has changed")) }
+                // The keys of one run differ only behind their last hyphen.
+                let stems = ["\(token)", first[1]].map { $0.split(separator: "-").dropLast() }
+                guard stems[0] == stems[1] else { throw NonRetryable(WorkflowFailure("the key has changed")) }
                 guard "\(token.run)" != first[0] else { throw NonRetryable(WorkflowFailure("the bank is down")) }
                 return 1
             }

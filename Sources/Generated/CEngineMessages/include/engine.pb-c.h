@@ -39,6 +39,8 @@ typedef struct Raftoral__Engine__FormerRun Raftoral__Engine__FormerRun;
 typedef struct Raftoral__Engine__RaiseLevel Raftoral__Engine__RaiseLevel;
 typedef struct Raftoral__Engine__AnnounceQuery Raftoral__Engine__AnnounceQuery;
 typedef struct Raftoral__Engine__MachineState Raftoral__Engine__MachineState;
+typedef struct Raftoral__Engine__RegisteredCode Raftoral__Engine__RegisteredCode;
+typedef struct Raftoral__Engine__AnnounceCode Raftoral__Engine__AnnounceCode;
 typedef struct Raftoral__Engine__SplitGroup Raftoral__Engine__SplitGroup;
 typedef struct Raftoral__Engine__EndSplit Raftoral__Engine__EndSplit;
 typedef struct Raftoral__Engine__DropStrays Raftoral__Engine__DropStrays;
@@ -125,6 +127,7 @@ typedef struct Raftoral__Engine__Trouble Raftoral__Engine__Trouble;
 typedef struct Raftoral__Engine__WorkflowPause Raftoral__Engine__WorkflowPause;
 typedef struct Raftoral__Engine__AttachedRequest Raftoral__Engine__AttachedRequest;
 typedef struct Raftoral__Engine__FunctionState Raftoral__Engine__FunctionState;
+typedef struct Raftoral__Engine__OpenSwiftStep Raftoral__Engine__OpenSwiftStep;
 typedef struct Raftoral__Engine__SwiftPause Raftoral__Engine__SwiftPause;
 typedef struct Raftoral__Engine__ParentExecution Raftoral__Engine__ParentExecution;
 typedef struct Raftoral__Engine__PendingChild Raftoral__Engine__PendingChild;
@@ -336,7 +339,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DECIDE_ATTEMPT = 405,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_SET_GATE = 406,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANSWER_STEP = 500,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DISMISS_FAILURE = 520
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DISMISS_FAILURE = 520,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANNOUNCE_CODE = 540
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -621,6 +625,7 @@ struct  Raftoral__Engine__ExecutionCommand
      */
     Raftoral__Engine__AnswerStep *answer_step;
     Raftoral__Engine__DismissFailure *dismiss_failure;
+    Raftoral__Engine__AnnounceCode *announce_code;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -878,10 +883,52 @@ struct  Raftoral__Engine__MachineState
    * of a planned switch, until the first entry after it
    */
   int64_t stopped_milliseconds;
+  /*
+   * from protocol level 10 on
+   */
+  size_t n_catalog;
+  Raftoral__Engine__RegisteredCode **catalog;
 };
 #define RAFTORAL__ENGINE__MACHINE_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__machine_state__descriptor) \
-    , 0, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0,NULL, 0, 0 }
+    , 0, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0,NULL, 0, 0, 0,NULL }
+
+
+/*
+ * One version of a Swift workflow that a member has, or has had.
+ */
+struct  Raftoral__Engine__RegisteredCode
+{
+  ProtobufCMessage base;
+  char *type;
+  uint32_t version;
+  /*
+   * the nodes that have it, in order
+   */
+  size_t n_hosts;
+  uint64_t *hosts;
+};
+#define RAFTORAL__ENGINE__REGISTERED_CODE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__registered_code__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0,NULL }
+
+
+/*
+ * A node says which Swift workflows it has. It says so again if a late copy has replaced its word.
+ */
+struct  Raftoral__Engine__AnnounceCode
+{
+  ProtobufCMessage base;
+  uint64_t owner;
+  /*
+   * without hosts
+   */
+  size_t n_workflows;
+  Raftoral__Engine__RegisteredCode **workflows;
+};
+#define RAFTORAL__ENGINE__ANNOUNCE_CODE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__announce_code__descriptor) \
+    , 0, 0,NULL }
 
 
 /*
@@ -2190,10 +2237,17 @@ struct  Raftoral__Engine__Origin
    * the event id or position after its steps. They begin at the end of the origin before it
    */
   int64_t end;
+  /*
+   * In a Swift run whose keys follow names, these count instead of `end`: the key numbers that a repair has renewed, or that an
+   * ordinary reset has kept.
+   */
+  size_t n_key_numbers;
+  uint64_t *key_numbers;
+  protobuf_c_boolean keeps_listed;
 };
 #define RAFTORAL__ENGINE__ORIGIN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__origin__descriptor) \
-    , (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0,NULL, 0 }
 
 
 /*
@@ -2882,6 +2936,11 @@ struct  Raftoral__Engine__ExecutionState
   size_t n_swift_pauses;
   Raftoral__Engine__SwiftPause **swift_pauses;
   /*
+   * likewise
+   */
+  size_t n_open_swift_steps;
+  Raftoral__Engine__OpenSwiftStep **open_swift_steps;
+  /*
    * the last completions from other groups that its chain has taken
    */
   size_t n_taken_deliveries;
@@ -2949,7 +3008,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -3060,10 +3119,51 @@ struct  Raftoral__Engine__FunctionState
    * its code has failed it on purpose. From protocol level 10 on
    */
   protobuf_c_boolean has_final_failure;
+  /*
+   * From protocol level 10 on.
+   */
+  /*
+   * its calls have marks, and its keys follow names
+   */
+  protobuf_c_boolean names_calls;
+  /*
+   * no owner up to this one has executed it
+   */
+  uint64_t unexecuted_epoch;
+  /*
+   * began when an operator last resumed it
+   */
+  uint64_t resumed_epoch;
+  char *resume_request_id;
 };
 #define RAFTORAL__ENGINE__FUNCTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__function_state__descriptor) \
-    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0 }
+    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
+
+
+/*
+ * A Swift step without an outcome that has paused, or that its owner has announced.
+ */
+struct  Raftoral__Engine__OpenSwiftStep
+{
+  ProtobufCMessage base;
+  uint32_t position;
+  char *name;
+  char *id;
+  char *marks;
+  /*
+   * the newest one
+   */
+  uint32_t announcement;
+  /*
+   * that may have begun; 0: none
+   */
+  uint32_t attempt;
+  uint64_t started_index;
+};
+#define RAFTORAL__ENGINE__OPEN_SWIFT_STEP__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__open_swift_step__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 /*
@@ -4017,6 +4117,44 @@ Raftoral__Engine__MachineState *
                       const uint8_t       *data);
 void   raftoral__engine__machine_state__free_unpacked
                      (Raftoral__Engine__MachineState *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__RegisteredCode methods */
+void   raftoral__engine__registered_code__init
+                     (Raftoral__Engine__RegisteredCode         *message);
+size_t raftoral__engine__registered_code__get_packed_size
+                     (const Raftoral__Engine__RegisteredCode   *message);
+size_t raftoral__engine__registered_code__pack
+                     (const Raftoral__Engine__RegisteredCode   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__registered_code__pack_to_buffer
+                     (const Raftoral__Engine__RegisteredCode   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__RegisteredCode *
+       raftoral__engine__registered_code__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__registered_code__free_unpacked
+                     (Raftoral__Engine__RegisteredCode *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__AnnounceCode methods */
+void   raftoral__engine__announce_code__init
+                     (Raftoral__Engine__AnnounceCode         *message);
+size_t raftoral__engine__announce_code__get_packed_size
+                     (const Raftoral__Engine__AnnounceCode   *message);
+size_t raftoral__engine__announce_code__pack
+                     (const Raftoral__Engine__AnnounceCode   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__announce_code__pack_to_buffer
+                     (const Raftoral__Engine__AnnounceCode   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__AnnounceCode *
+       raftoral__engine__announce_code__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__announce_code__free_unpacked
+                     (Raftoral__Engine__AnnounceCode *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SplitGroup methods */
 void   raftoral__engine__split_group__init
@@ -5540,6 +5678,25 @@ Raftoral__Engine__FunctionState *
 void   raftoral__engine__function_state__free_unpacked
                      (Raftoral__Engine__FunctionState *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__OpenSwiftStep methods */
+void   raftoral__engine__open_swift_step__init
+                     (Raftoral__Engine__OpenSwiftStep         *message);
+size_t raftoral__engine__open_swift_step__get_packed_size
+                     (const Raftoral__Engine__OpenSwiftStep   *message);
+size_t raftoral__engine__open_swift_step__pack
+                     (const Raftoral__Engine__OpenSwiftStep   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__open_swift_step__pack_to_buffer
+                     (const Raftoral__Engine__OpenSwiftStep   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__OpenSwiftStep *
+       raftoral__engine__open_swift_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__open_swift_step__free_unpacked
+                     (Raftoral__Engine__OpenSwiftStep *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SwiftPause methods */
 void   raftoral__engine__swift_pause__init
                      (Raftoral__Engine__SwiftPause         *message);
@@ -6101,6 +6258,12 @@ typedef void (*Raftoral__Engine__AnnounceQuery_Closure)
 typedef void (*Raftoral__Engine__MachineState_Closure)
                  (const Raftoral__Engine__MachineState *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__RegisteredCode_Closure)
+                 (const Raftoral__Engine__RegisteredCode *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__AnnounceCode_Closure)
+                 (const Raftoral__Engine__AnnounceCode *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__SplitGroup_Closure)
                  (const Raftoral__Engine__SplitGroup *message,
                   void *closure_data);
@@ -6359,6 +6522,9 @@ typedef void (*Raftoral__Engine__AttachedRequest_Closure)
 typedef void (*Raftoral__Engine__FunctionState_Closure)
                  (const Raftoral__Engine__FunctionState *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__OpenSwiftStep_Closure)
+                 (const Raftoral__Engine__OpenSwiftStep *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__SwiftPause_Closure)
                  (const Raftoral__Engine__SwiftPause *message,
                   void *closure_data);
@@ -6466,6 +6632,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__former_run__descriptor
 extern const ProtobufCMessageDescriptor raftoral__engine__raise_level__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__registered_code__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__announce_code__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__split_group__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__end_split__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__drop_strays__descriptor;
@@ -6552,6 +6720,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__trouble__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__workflow_pause__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__open_swift_step__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__swift_pause__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor;

@@ -751,10 +751,15 @@ struct  Raftoral__RepairPlan
    */
   size_t n_cautions;
   char **cautions;
+  /*
+   * that an operator has failed although they may have acted; at most 10
+   */
+  size_t n_given_up_steps;
+  char **given_up_steps;
 };
 #define RAFTORAL__REPAIR_PLAN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__repair_plan__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0,NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0,NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, NULL, 0,NULL, 0,NULL }
 
 
 /*

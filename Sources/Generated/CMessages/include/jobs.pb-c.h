@@ -111,10 +111,14 @@ struct  Raftoral__ExamineRelativeRequest
    * the repair of the child retries nothing but compensations
    */
   protobuf_c_boolean only_compensates;
+  /*
+   * the answer has the risks of starting this child again
+   */
+  protobuf_c_boolean is_for_restart;
 };
 #define RAFTORAL__EXAMINE_RELATIVE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__examine_relative_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, {0,NULL}, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, {0,NULL}, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Raftoral__ExamineRelativeResponse

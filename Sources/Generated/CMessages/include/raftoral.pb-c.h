@@ -79,6 +79,7 @@ typedef struct Raftoral__WorkflowStart Raftoral__WorkflowStart;
 typedef struct Raftoral__WorkflowEnd Raftoral__WorkflowEnd;
 typedef struct Raftoral__NextRun Raftoral__NextRun;
 typedef struct Raftoral__WorkflowCheckpoint Raftoral__WorkflowCheckpoint;
+typedef struct Raftoral__CallMarks Raftoral__CallMarks;
 typedef struct Raftoral__StepExhaustion Raftoral__StepExhaustion;
 typedef struct Raftoral__OwnerChange Raftoral__OwnerChange;
 typedef struct Raftoral__TimerStart Raftoral__TimerStart;
@@ -1729,10 +1730,46 @@ struct  Raftoral__WorkflowCheckpoint
    * of a bound compensation: the idempotency key of its step. From protocol level 10 on
    */
   char *undone_key;
+  /*
+   * from protocol level 10 on, like the next field
+   */
+  Raftoral__CallMarks *call;
+  /*
+   * Not 0: this is no outcome. It announces that `attempt` is about to begin, or with attempt 0 that it has not. The highest one counts.
+   */
+  uint32_t announcement;
 };
 #define RAFTORAL__WORKFLOW_CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_checkpoint__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, NULL, 0 }
+
+
+/*
+ * What tells a call of a Swift workflow from others of its name. Runs that began below protocol level 10 have none.
+ */
+struct  Raftoral__CallMarks
+{
+  ProtobufCMessage base;
+  /*
+   * of its subject
+   */
+  char *id;
+  /*
+   * what it follows in its task; 0: the position before it
+   */
+  uint32_t anchor;
+  /*
+   * see `CallTraits` in Sources/3-StateMachine/Model
+   */
+  uint32_t trait_bits;
+  /*
+   * of a step: its idempotency key follows from this and the run's UUID
+   */
+  uint64_t key_number;
+};
+#define RAFTORAL__CALL_MARKS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__call_marks__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 /*
@@ -1775,10 +1812,14 @@ struct  Raftoral__OwnerChange
    * the epoch that is replaced; another one makes the command void
    */
   uint64_t epoch;
+  /*
+   * the old owner says that it has not executed the run. From protocol level 10 on
+   */
+  protobuf_c_boolean is_unexecuted;
 };
 #define RAFTORAL__OWNER_CHANGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__owner_change__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, RAFTORAL__OWNER_CHANGE_REASON__NODE_FAILURE, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, RAFTORAL__OWNER_CHANGE_REASON__NODE_FAILURE, 0, 0 }
 
 
 struct  Raftoral__TimerStart
@@ -1793,10 +1834,14 @@ struct  Raftoral__TimerStart
    * counted from the leader's clock at the time of the proposal
    */
   uint64_t duration_milliseconds;
+  /*
+   * from protocol level 10 on
+   */
+  Raftoral__CallMarks *call;
 };
 #define RAFTORAL__TIMER_START__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__timer_start__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, NULL }
 
 
 struct  Raftoral__TimerFire
@@ -1831,10 +1876,14 @@ struct  Raftoral__SignalWait
    * an update instead, which the function answers by a checkpoint
    */
   protobuf_c_boolean is_update;
+  /*
+   * from protocol level 10 on
+   */
+  Raftoral__CallMarks *call;
 };
 #define RAFTORAL__SIGNAL_WAIT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__signal_wait__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL }
 
 
 /*
@@ -1900,10 +1949,14 @@ struct  Raftoral__Delegation
    * of an activity, as in StepExhaustion. From protocol level 10 on
    */
   char *on_max_attempts;
+  /*
+   * likewise
+   */
+  Raftoral__CallMarks *call;
 };
 #define RAFTORAL__DELEGATION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__delegation__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, RAFTORAL__PARENT_END__PARENT_END_UNSPECIFIED, 0, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, RAFTORAL__PARENT_END__PARENT_END_UNSPECIFIED, 0, 0, (char *)protobuf_c_empty_string, NULL }
 
 
 /*
@@ -1963,7 +2016,7 @@ struct  Raftoral__StartWorkflowRequest
   char *workflow_id;
   char *workflow_type;
   /*
-   * 0: the highest version registered on the node that takes the call
+   * 0: the highest version registered on the node that takes the call, or else on a member
    */
   uint32_t version;
   Raftoral__Payload *input;
@@ -2212,10 +2265,22 @@ struct  Raftoral__CheckpointSummary
    * of a step: the description of its StepToken
    */
   char *idempotency_key;
+  /*
+   * of the subject that the call has named
+   */
+  char *id;
+  /*
+   * what else a replay recognizes the call by; not for clients to read
+   */
+  char *marks;
+  /*
+   * of a timer
+   */
+  int64_t duration_milliseconds;
 };
 #define RAFTORAL__CHECKPOINT_SUMMARY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__checkpoint_summary__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__DescribeWorkflowResponse__MemoEntry
@@ -2272,17 +2337,31 @@ struct  Raftoral__DescribeWorkflowResponse
   size_t n_further_arguments;
   Raftoral__Payload **further_arguments;
   /*
-   * of a Swift run that has not completed: that of the first position without a record
+   * Of a Swift run that has not completed: that of its first step without a record. Where keys follow names, the cluster knows
+   * it for `open_steps`, and the run's owner also for a step that it is executing.
    */
   char *next_idempotency_key;
   /*
    * only cold storage has the run
    */
   protobuf_c_boolean is_exported;
+  /*
+   * of a Swift run that began at protocol level 10 or later: its keys follow names, and not positions
+   */
+  protobuf_c_boolean names_calls;
+  /*
+   * Swift steps without an outcome that have paused, or were announced
+   */
+  size_t n_open_steps;
+  Raftoral__CheckpointSummary **open_steps;
+  /*
+   * a repair has made this Swift run
+   */
+  protobuf_c_boolean is_repaired;
 };
 #define RAFTORAL__DESCRIBE_WORKFLOW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_workflow_response__descriptor) \
-    , NULL, NULL, NULL, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0 }
+    , NULL, NULL, NULL, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0 }
 
 
 /*
@@ -5049,6 +5128,25 @@ Raftoral__WorkflowCheckpoint *
 void   raftoral__workflow_checkpoint__free_unpacked
                      (Raftoral__WorkflowCheckpoint *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__CallMarks methods */
+void   raftoral__call_marks__init
+                     (Raftoral__CallMarks         *message);
+size_t raftoral__call_marks__get_packed_size
+                     (const Raftoral__CallMarks   *message);
+size_t raftoral__call_marks__pack
+                     (const Raftoral__CallMarks   *message,
+                      uint8_t             *out);
+size_t raftoral__call_marks__pack_to_buffer
+                     (const Raftoral__CallMarks   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__CallMarks *
+       raftoral__call_marks__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__call_marks__free_unpacked
+                     (Raftoral__CallMarks *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__StepExhaustion methods */
 void   raftoral__step_exhaustion__init
                      (Raftoral__StepExhaustion         *message);
@@ -7104,6 +7202,9 @@ typedef void (*Raftoral__NextRun_Closure)
 typedef void (*Raftoral__WorkflowCheckpoint_Closure)
                  (const Raftoral__WorkflowCheckpoint *message,
                   void *closure_data);
+typedef void (*Raftoral__CallMarks_Closure)
+                 (const Raftoral__CallMarks *message,
+                  void *closure_data);
 typedef void (*Raftoral__StepExhaustion_Closure)
                  (const Raftoral__StepExhaustion *message,
                   void *closure_data);
@@ -8090,6 +8191,7 @@ extern const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_end__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__next_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__call_marks__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__step_exhaustion__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__owner_change__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__timer_start__descriptor;

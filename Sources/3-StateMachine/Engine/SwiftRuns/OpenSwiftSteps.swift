@@ -1,0 +1,45 @@
+import RaftoralBase
+import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralModel
+
+// The history has a Swift step only when it has ended. Where the next owner has to know that it has begun, its owner announces it
+// first. A reset and continue-as-new drop such steps, and a split keeps them.
+extension SwiftPart {
+    /// An ended run keeps them, for the verdict on running it again.
+    package var openSteps: [OpenSwiftStep] { run.state.openSwiftSteps }
+
+    var openByteCount: Int { openSteps.reduce(0) { $0 + 100 + $1.name.utf8.count + $1.id.utf8.count } }
+
+    func followOpenSteps() { for step in openSteps { run.function?.openSteps[step.position] = step.view } }
+
+    /// - Parameter announcement: 0 for a step that pauses. A late copy has a lower one than the state.
+    func open(_ record: HistoryEvent, announcement: UInt32) {
+        let index = openSteps.partitioningIndex { $0.position >= record.position }
+        if run.function?.openSteps[record.position] == nil {
+            let step = OpenSwiftStep(
+                position: record.position, name: record.key, id: record.call.id, marks: record.call.text,
+                startedIndex: record.index)
+            run.state.openSwiftSteps.insert(step, at: index)
+        }
+        if announcement > openSteps[index].announcement {
+            run.state.openSwiftSteps[index].announcement = announcement
+            run.state.openSwiftSteps[index].attempt = record.attempt
+        }
+        run.function?.openSteps[record.position] = openSteps[index].view
+    }
+
+    func closeStep(at position: UInt32) {
+        guard run.function?.openSteps.removeValue(forKey: position) != nil else { return }
+        run.state.openSwiftSteps.removeAll { $0.position == position }
+    }
+}
+
+extension OpenSwiftStep {
+    package var view: OpenStep {
+        var step = OpenStep(name: name, call: CallMarks(text: marks, id: id) ?? CallMarks(), index: startedIndex)
+        step.announcement = announcement
+        step.attempt = attempt
+        return step
+    }
+}

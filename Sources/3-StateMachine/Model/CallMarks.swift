@@ -1,0 +1,67 @@
+import RaftoralBase
+import RaftoralMessages
+
+/// What the history says of a call besides its name. Stored: the bits must not change.
+package struct CallTraits: OptionSet, Hashable, Sendable {
+    package let rawValue: UInt32
+
+    package init(rawValue: UInt32) { self.rawValue = rawValue }
+
+    /// The code has given the call an id, which may be empty.
+    package static var hasID: Self { Self(rawValue: 1 << 0) }
+    package static var isCompensation: Self { Self(rawValue: 1 << 1) }
+    /// The run began as a strict one.
+    package static var isStrict: Self { Self(rawValue: 1 << 2) }
+    /// A task of the run had awaited something outside of it, so the order of the calls may be one of chance.
+    package static var followsActor: Self { Self(rawValue: 1 << 3) }
+    /// The code does not read the recorded value.
+    package static var isPublished: Self { Self(rawValue: 1 << 4) }
+    /// The step has a single attempt, which only an operator repeats.
+    package static var runsOnce: Self { Self(rawValue: 1 << 5) }
+    /// The cancellation of its task has ended the step.
+    package static var wasCancelled: Self { Self(rawValue: 1 << 6) }
+    /// The code had visited its subjects in another order than an earlier execution.
+    package static var isReordered: Self { Self(rawValue: 1 << 7) }
+}
+
+extension CallMarks {
+    /// Returns nil unless `text` has made the text.
+    package init?(text: some StringProtocol, id: String) {
+        let parts = text.utf8.split(separator: UInt8(ascii: "-"))
+        self.init(numbers: parts.compactMap { UInt64(String(decoding: $0, as: UTF8.self)) }, id: id)
+    }
+
+    package init?(numbers: [UInt64], id: String) {
+        guard numbers.count == 3 else { return nil }
+        self.init(
+            id: id, anchor: UInt32(clamping: numbers[0]), traitBits: UInt32(clamping: numbers[1]),
+            keyNumber: numbers[2])
+    }
+
+    package var traits: CallTraits {
+        get { CallTraits(rawValue: traitBits) }
+        set { traitBits = newValue.rawValue }
+    }
+
+    package var isEmpty: Bool { anchor == 0 && traitBits == 0 && keyNumber == 0 && id.isEmpty }
+
+    /// All but the id.
+    package var text: String { isEmpty ? "" : "\(anchor)-\(traitBits)-\(keyNumber)" }
+}
+
+/// A step without an outcome that the cluster knows: it has paused, or its owner has announced it.
+package struct OpenStep: Equatable, Sendable {
+    package let name: String
+    package let call: CallMarks
+    /// The entry by which the cluster has learned of it.
+    package let index: LogIndex
+    package var announcement: UInt32 = 0
+    /// The attempt that may have begun; 0: none.
+    package var attempt: UInt32 = 0
+
+    package init(name: String, call: CallMarks, index: LogIndex) {
+        self.name = name
+        self.call = call
+        self.index = index
+    }
+}

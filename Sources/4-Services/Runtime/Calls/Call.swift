@@ -1,0 +1,124 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralModel
+
+/// What workflow code asks of its context.
+struct Call {
+    /// What a replay recognizes a call by.
+    struct Label: Hashable {
+        let kind: HistoryEventKind
+        let name: UTF8Key
+        let id: UTF8Key
+        let traits: CallTraits
+    }
+
+    /// How a replay treats the call when a loop visits its items in another order.
+    enum Role {
+        /// It names what it is about, so it is found in any order.
+        case subject
+        /// The code gets no value from it.
+        case loose
+        /// Its value could reach another item, so no call passes it.
+        case barrier
+    }
+
+    /// The id of a Swift step, as the history has it. A longer one ends with its hash.
+    static let callIDByteCountMax = 200
+
+    let kind: HistoryEventKind
+    var name: String
+    var id = ""
+    var traits: CallTraits = []
+    /// Of a timer.
+    var durationMilliseconds: Int64 = 0
+    /// A strict run makes it only once, unless it has an id.
+    var isUnique = false
+
+    init(_ kind: HistoryEventKind, _ name: String, id: String? = nil, isUnique: Bool = false) {
+        self.kind = kind
+        self.name = name
+        self.isUnique = isUnique
+        guard let id else { return }
+        self.id = Self.stored(id)
+        traits = .hasID
+    }
+
+    init(_ kind: HistoryEventKind, _ name: String, _ marks: CallMarks) {
+        self.init(kind, name)
+        id = marks.id
+        traits = marks.traits
+    }
+
+    init(_ record: HistoryEvent) {
+        self.init(record.kind, record.key, record.call)
+        durationMilliseconds = record.durationMilliseconds
+    }
+
+    static func step(_ name: String, id: String? = nil) -> Call { Call(.step, name, id: id, isUnique: true) }
+
+    static func compensation(_ name: String, id: String?) -> Call {
+        var call = Call(.step, name, id: id)
+        call.traits.insert(.isCompensation)
+        return call
+    }
+
+    /// Ids come from the data of users, so none is refused.
+    static func stored(_ id: String) -> String {
+        guard id.utf8.count > callIDByteCountMax || id.hasNUL else { return id }
+        let digits = [1, 2].map { (seed: UInt64) in
+            var hash = StableHash(seed: seed)
+            hash.add(id)
+            return String(hash.mixed, radix: 16)
+        }
+        return
+            "\(String(String.UnicodeScalarView(id.unicodeScalars.prefix(40).filter { $0 != "\0" })))…\(digits.joined())"
+    }
+
+    var hasID: Bool { traits.contains(.hasID) }
+    var isCompensation: Bool { traits.contains(.isCompensation) }
+
+    var label: Label {
+        Label(kind: kind, name: UTF8Key(name), id: UTF8Key(id), traits: traits.intersection([.hasID, .isCompensation]))
+    }
+
+    /// Its id, or the workflow that it is for.
+    var subject: String? { kind == .child || kind == .childStart ? name : hasID || kind == .sentSignal ? id : nil }
+
+    var role: Role {
+        if subject != nil { return .subject }
+        return kind == .timer || traits.contains(.isPublished) ? .loose : .barrier
+    }
+
+    var title: String { "\(kind) \"\(name)\"" + (hasID || !id.isEmpty ? " with the id \"\(id)\"" : "") }
+
+    /// The engine shortens durations beyond a human life.
+    func lastsAsLong(as other: Call) -> Bool {
+        let longest: Int64 = 50 * 365 * 86_400_000
+        return min(durationMilliseconds, longest) == min(other.durationMilliseconds, longest)
+    }
+}
+
+/// A call that has its position in the history.
+struct Claim {
+    let position: UInt32
+    /// The name, as the history has it.
+    let key: String
+    /// Nil in a run whose calls follow positions.
+    var marks: CallMarks?
+    /// An earlier execution may have begun this step.
+    var mayHaveBegun = false
+    /// A replay could not tell this step from another one, unless the cluster knows of it before it begins.
+    var needsAnnouncement = false
+}
+
+/// Ends an execution, in a way that its code cannot catch.
+struct Stall: Error {
+    let cause: StallCause
+    /// Continues the text of the cause.
+    let rest: String
+
+    /// A repair reads the position from this text.
+    static func divergence(at position: UInt32, _ text: String) -> Stall {
+        Stall(cause: .nonDeterminism, rest: " at position \(position): \(text)")
+    }
+}

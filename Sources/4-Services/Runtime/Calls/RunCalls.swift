@@ -1,0 +1,155 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralModel
+
+/// Gives the calls of one execution their positions in the history.
+///
+/// A run that began below protocol level 10 has no marks. Its calls take the positions in their order, and have to find their names there.
+final class RunCalls {
+    private let run: WorkflowRun
+    private let branches: Branches
+    private var names = CallNames()
+    /// Nil once the code has made all calls of earlier executions, and in a run without marks.
+    var gate: ReplayGate?
+    /// As the run has begun.
+    private(set) var isStrict: Bool
+    private var hasAwaitedActorBefore = false
+    /// Behind the last record or open step at the start: an earlier execution has come so far.
+    let replayEnd: UInt32
+    /// Behind the highest position that the code has reached.
+    private(set) var nextPosition: UInt32 = 0
+    /// No lower position is left for a new call.
+    private var freePosition: UInt32 = 0
+    private var markedCount: UInt32 = 0
+    /// The deprecated patches that a run without marks has passed.
+    private var passedPatches: Set<UTF8Key> = []
+    /// The code visits its subjects in another order than an earlier execution.
+    private(set) var isReordered = false
+
+    init(_ run: WorkflowRun, _ branches: Branches, choosesStrictness: Bool) {
+        self.run = run
+        self.branches = branches
+        isStrict = run.namesCalls && choosesStrictness
+        replayEnd = run.openSteps.keys.reduce(run.records.last.map { $0.position + 1 } ?? 0) { max($0, $1 + 1) }
+    }
+
+    func readHistory(for execution: RunExecution) {
+        guard run.namesCalls, replayEnd > 0 else { return }
+        let recorded = RecordedCalls(run, &names)
+        gate = ReplayGate(recorded, of: execution)
+        isStrict = recorded.traits.contains(.isStrict)
+        hasAwaitedActorBefore = recorded.traits.contains(.followsActor)
+    }
+
+    /// The same in each replay.
+    var count: UInt32 { run.namesCalls ? markedCount : nextPosition }
+    var isReplaying: Bool { run.namesCalls ? gate?.calls.isEmpty == false : nextPosition < replayEnd }
+    var isOrderReliable: Bool { !branches.hasForked || !branches.hasAwaitedActor && !hasAwaitedActorBefore }
+
+    /// Whether an earlier execution has made this call at this place.
+    func expects(_ call: Call) -> Bool { gate?.calls.successor(call, of: branches.caller) != nil }
+
+    func claim(_ call: Call, by branch: Branch) throws(Stall) -> Claim {
+        guard run.namesCalls else { return try claimNext(call) }
+        try names.add(call, isStrict: isStrict)
+        skipRecordedPositions()
+        let recorded = try gate?.calls.claim(
+            call, by: branch, isStrict: isStrict, freePosition: freePosition, isOrderReliable: isOrderReliable)
+        if let gate {
+            gate.didAdvance()
+            isReordered = gate.calls.isReordered
+        }
+        let position = recorded?.position ?? freePosition
+        var claim = Claim(position: position, key: call.name)
+        if recorded == nil {
+            freePosition += 1
+            claim.marks = CallMarks(
+                id: call.id, anchor: branch.anchor.stored(at: position), traitBits: call.traits.union(traits).rawValue,
+                keyNumber: call.kind == .step ? names.takeKeyNumber(for: call) : 0)
+            let hasNamesakes = !call.hasID && !(isStrict && call.isUnique)
+            claim.needsAnnouncement = branches.hasForked && (hasNamesakes || !isOrderReliable)
+            gate?.hold(call, at: position)
+        } else {
+            claim.marks = run.openSteps[position]?.call ?? run.record(at: position)?.call
+        }
+        branch.anchor = Anchor(after: position)
+        nextPosition = max(nextPosition, position + 1)
+        markedCount += 1
+        return claim
+    }
+
+    /// What each record says of its run.
+    var traits: CallTraits {
+        CallTraits(isStrict ? [.isStrict] : []).union(isOrderReliable ? [] : .followsActor).union(
+            isReordered ? .isReordered : [])
+    }
+
+    private func skipRecordedPositions() {
+        while freePosition < replayEnd, run.hasRecord(at: freePosition) || run.openSteps[freePosition] != nil {
+            freePosition += 1
+        }
+    }
+
+    /// Nil unless the history has a call that the code has not made.
+    func missedCall(whileCode deed: String) -> Stall? {
+        guard !run.namesCalls else { return gate?.calls.firstMissed.flatMap { gate?.mismatch(of: $0, deed) } }
+        let last = run.records.last { $0.patch?.isDeprecated != true }?.position
+        guard let position = [last, run.openSteps.keys.max()].compactMap({ $0 }).first(where: { $0 >= nextPosition })
+        else { return nil }
+        return mismatch(at: position, deed)
+    }
+
+    // MARK: - Patches
+
+    /// False: the history has no marker of the patch, or none at this place.
+    func claimRecorded(_ patch: Patch) -> Bool {
+        guard !run.namesCalls else {
+            return [false, true].contains { gate?.calls.claimMarker(Patch(id: patch.id, isDeprecated: $0).key) == true }
+        }
+        if !passedPatches.contains(UTF8Key(patch.id)) { skipDeprecatedPatches() }
+        if passedPatches.contains(UTF8Key(patch.id)) { return true }
+        guard run.record(at: nextPosition)?.patch?.id.isExactly(patch.id) == true else { return false }
+        nextPosition += 1
+        return true
+    }
+
+    /// Precondition: the code is not replaying.
+    func claimNew(_ patch: Patch) -> Claim {
+        skipRecordedPositions()
+        let position = run.namesCalls ? freePosition : nextPosition
+        freePosition = position + 1
+        nextPosition = max(nextPosition, position + 1)
+        return Claim(
+            position: position, key: patch.key, marks: run.namesCalls ? CallMarks(traitBits: traits.rawValue) : nil)
+    }
+
+    // MARK: - Runs without marks
+
+    private func claimNext(_ call: Call) throws(Stall) -> Claim {
+        // Such a history has no place for an id. In the name, it makes another order stall the run.
+        let key = call.hasID ? "\(call.name)/\(call.id)" : call.name
+        skipDeprecatedPatches()
+        let position = nextPosition
+        nextPosition += 1
+        let known =
+            run.record(at: position).map { ($0.kind, $0.key) } ?? run.openSteps[position].map { (.step, $0.name) }
+        if let known, known.0 != call.kind || !known.1.isExactly(key) {
+            throw mismatch(at: position, "asks for the \(call.kind) \"\(key)\"")
+        }
+        return Claim(position: position, key: key)
+    }
+
+    private func skipDeprecatedPatches() {
+        while nextPosition < replayEnd, let patch = run.record(at: nextPosition)?.patch, patch.isDeprecated {
+            passedPatches.insert(UTF8Key(patch.id))
+            nextPosition += 1
+        }
+    }
+
+    private func mismatch(at position: UInt32, _ deed: String) -> Stall {
+        let fact =
+            run.record(at: position).map { "the history holds the \($0.kind) \"\($0.key)\"" }
+            ?? "the step \"\(run.openSteps[position]?.name ?? "")\" has paused there"
+        return .divergence(at: position, "\(fact), the code \(deed)")
+    }
+}

@@ -1,0 +1,141 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralModel
+
+// The way of each call of the context: it enters the execution, claims a position, does its work unless that is recorded, and
+// waits for its record.
+extension WorkflowContext {
+    /// True in a task of the run. A function that is `@concurrent` then runs on the run's executor, on the loop.
+    var isInsideRun: Bool {
+        withUnsafeCurrentTask { task in task?.unownedTaskExecutor == run.asUnownedTaskExecutor() }
+    }
+
+    /// False in a task of the run while it executes on an actor with its own thread.
+    var isOnLoop: Bool { run.scheduler.loop.isIsolatingCurrentContext() != false }
+
+    /// Nil outside the workflow's own code, and on other threads.
+    var ownExecution: RunExecution? { !StepScope.isInside && isInsideRun && isOnLoop ? execution.value : nil }
+
+    func enter(_ call: Call) throws -> RunExecution {
+        // A step on other threads is inside of the run, too, though not on its executor.
+        if let scope = StepScope.current, scope.run === run, scope.isCurrentTaskInside {
+            throw WorkflowMisuse.insideStep
+        }
+        guard isInsideRun else {
+            // Often nobody awaits the task that made the call, and nobody sees the error.
+            run.scheduler.loop.start { [execution, kind = call.kind, name = call.name] in
+                execution.value.runtime.reportMisuse(execution.value.id, kind, name, .outsideOfRun)
+            }
+            throw WorkflowMisuse.outsideOfRun
+        }
+        let execution = execution.value
+        // A task that comes back from an actor later than it once did may find itself cancelled before a recorded call.
+        guard execution.isRunning, !Task.isCancelled && !execution.isCallerCancelled || execution.calls.expects(call)
+        else { throw CancellationError() }
+        return execution
+    }
+
+    /// Code that swallows each refusal would spin on the loop. Nothing can end its task, so that waits forever.
+    private func refuse(with error: any Error) async throws -> Never {
+        if error is CancellationError, execution.value.isRefusedTooOften() {
+            await withUnsafeContinuation { (_: UnsafeContinuation<Void, Never>) in }
+        }
+        throw error
+    }
+
+    /// Has the cluster bring something, and waits for it. The run can give its place to others meanwhile.
+    func awaited(_ call: Call, by command: (RunID, Epoch, Claim) -> Command) async throws -> HistoryEvent {
+        let execution: RunExecution
+        do { execution = try enter(call) } catch { try await refuse(with: error) }
+        let branch = execution.branches.caller
+        let claim = try execution.begin(call, in: branch)
+        let position = claim.position
+        execution.openWaits.insert(position)
+        defer {
+            execution.openWaits.remove(position)
+            execution.endCall(at: position, in: branch)
+        }
+        if !execution.isRecorded(position), !execution.isBeforeCancellation {
+            execution.propose(command(execution.id, execution.epoch, claim), at: position)
+        }
+        if call.kind.isMessage { return try await execution.message(call.kind, call.name, at: position) }
+        if call.kind != .timer, execution.isRecorded(position) || !execution.isBeforeCancellation {
+            WorkflowSaga.current?.didDelegate(at: position)
+        }
+        return try await execution.record(at: position)
+    }
+
+    /// Returns the record of something that this node does: a step, a side effect, the value of a variable, or an answer.
+    /// - Parameter bind: for a step with a compensation. It is called with the step's idempotency key before the step begins.
+    /// - Parameter undoneKey: for that compensation: the same key.
+    func record(
+        of call: Call, bind: ((String) -> Void)? = nil, undoneKey: String = "",
+        _ produce: (RunExecution, Claim) async throws -> StepOutcome
+    ) async throws -> HistoryEvent {
+        let execution: RunExecution
+        do { execution = try enter(call) } catch { try await refuse(with: error) }
+        let branch = execution.branches.caller
+        let claim = try execution.begin(call, in: branch)
+        defer { execution.endCall(at: claim.position, in: branch) }
+        // Its effect may exist, and a saga can only undo what the code has heard of.
+        let outlastsTask = bind != nil || call.kind == .step && claim.marks != nil
+        try await execution.calls.gate?.pass(claim.position, outlastsTask: outlastsTask)
+        bind?(StepKeys(execution.run)[claim.position, number: claim.marks?.keyNumber ?? 0])
+        if !execution.isRecorded(claim.position) {
+            if claim.marks == nil, !outlastsTask { try await execution.waitInGap(at: claim.position) }
+            if execution.unrecordedMarker != nil { try await execution.waitForMarkers(outlastsTask: outlastsTask) }
+            if call.isCompensation, let saga = WorkflowSaga.undone { try await execution.endWork(of: saga) }
+            try await execution.proposeOutcome(
+                of: claim, call.kind, outlastsTask: outlastsTask, isBound: bind != nil, undoneKey: undoneKey, produce)
+        }
+        let record = try await execution.record(at: claim.position, outlastsTask: outlastsTask)
+        if !record.failure.isEmpty, execution.isCallerCancelled || outlastsTask && Task.isCancelled {
+            throw CancellationError()
+        }
+        if record.call.traits.contains(.wasCancelled) {
+            // The task that cancels this one may still be awaiting an actor.
+            if !execution.calls.isOrderReliable {
+                try await execution.delay(.milliseconds(ReplayGate.awayMillisecondsMax))
+            }
+            throw execution.stall(
+                .divergence(at: record.position, "the \(call.title) was cancelled, the code waits for it"))
+        }
+        return record
+    }
+
+    /// The value of one of these records, or its error.
+    func value<Value: Decodable>(of record: HistoryEvent) throws -> Value {
+        let execution = execution.value
+        guard record.failure.isEmpty, let value = record.value else {
+            if let error = execution.error(in: record.value) { throw error }
+            if record.value != nil, execution.run.namesCalls {
+                throw execution.stall(unfit: record, "its error is no `Failure` of the workflow")
+            }
+            throw StepFailed(step: record.key, attempts: record.attempt, message: record.failure)
+        }
+        do { return try JSON.decode(Value.self, value) } catch {
+            guard record.kind == .step || record.epoch != execution.epoch || execution.isCheck else {
+                throw execution.stall(UnstorableValue(unreadable: error), of: "the \(Call(record).title)")
+            }
+            throw execution.stall(unfit: record, JSON.explain(error))
+        }
+    }
+
+    /// Computes a value on the loop and records it, as the body of a step that is not tried again.
+    func computed<Value: Codable & Sendable>(_ call: Call, _ compute: @Sendable () throws -> Value) async throws
+        -> Value
+    {
+        try value(
+            of: try await record(of: call) { execution, claim in
+                try await execution.attempts(of: claim, .none, isStep: false) { token in
+                    try await self.execution.value.perform(
+                        { [values] _ in try values.encode(try compute()) }, token, of: claim.key, on: .eventLoop)
+                }
+            })
+    }
+}
+
+/// Decodes from anything: what a step without a result recorded is of no interest.
+struct Nothing: Codable {
+    init(from decoder: any Decoder) {}
+}

@@ -1,0 +1,66 @@
+import RaftoralBase
+import RaftoralModel
+
+// A value that others have made may never have fitted, which is their mistake. If earlier code has read it, the code has changed,
+// and the run stalls. A marker behind the value tells each replay that it has never fitted.
+extension WorkflowContext {
+    private static var unfitMarker: Call { Call(.sideEffect, "raftoral/unfit") }
+
+    /// No bytes at all stand for `null`. Precondition: the run's task is on the loop.
+    func input<Value: Decodable>(_ payload: Payload) throws -> Value {
+        do { return try JSON.decode(Value.self, payload.data.isEmpty ? .null : payload) } catch {
+            let text = "the input does not fit workflow \"\(workflowType)\" version \(version): \(JSON.explain(error))"
+            let execution = execution.value
+            guard execution.mayHaveReceived(0) || execution.calls.replayEnd > 0 else {
+                throw WorkflowFailure(unfit: text)
+            }
+            throw execution.stall(Stall(cause: .nonDeterminism, rest: ": \(text)"))
+        }
+    }
+
+    /// Reads the record that the task has just received. A failure says that it has never fitted.
+    func read<Value>(_ record: HistoryEvent, by decode: () throws -> Value) async throws -> Result<
+        Value, WorkflowFailure
+    > {
+        let execution = execution.value
+        var problem = ""
+        if !execution.calls.expects(Self.unfitMarker) {
+            do { return .success(try decode()) } catch { problem = JSON.explain(error) }
+            // An activity or a child has acted, and a strict run does not count that as its failure.
+            let hasActed = execution.calls.isStrict && !record.kind.isMessage
+            if execution.run.namesCalls,
+                hasActed || execution.calls.isReplaying || execution.mayHaveReceived(record.index)
+            {
+                throw execution.stall(unfit: record, problem)
+            }
+        }
+        var text = "the value of the \(record.kind) \"\(record.key)\" does not fit: \(problem)"
+        if execution.run.namesCalls {
+            if !problem.isEmpty, record.kind == .signal { log(.warning, "a signal is set aside", ["reason": text]) }
+            text = try await computed(Self.unfitMarker) { [bounded = execution.runtime.bounded(text)] in bounded }
+        }
+        return .failure(WorkflowFailure(unfit: text))
+    }
+
+    /// Encodes a value that the code hands to others. A strict run stalls if it would not come back as it is.
+    func stored(_ value: some Codable, as title: @autoclosure () -> String) throws -> Payload {
+        do { return try values.encode(value) } catch let error as UnstorableValue {
+            guard let execution = ownExecution else { throw error }
+            throw execution.stall(error, of: title())
+        }
+    }
+}
+
+extension RunExecution {
+    func stall(unfit record: HistoryEvent, _ problem: String) -> CancellationError {
+        stall(
+            .divergence(
+                at: record.position,
+                "the value recorded for the \(Call(record).title) does not fit the code: \(problem)"))
+    }
+
+    @discardableResult
+    func stall(_ error: UnstorableValue, of title: String) -> CancellationError {
+        stall(Stall(cause: .value, rest: " as \(title): \(error)"))
+    }
+}

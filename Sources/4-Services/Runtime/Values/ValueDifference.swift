@@ -1,0 +1,60 @@
+/// Finds where a value and its decoded copy differ. A type that is `Equatable` decides by itself, and others are compared by their
+/// stored properties.
+struct ValueDifference {
+    /// Objects whose comparison has begun, so that a cycle ends.
+    private var visited: Set<[ObjectIdentifier]> = []
+
+    /// Nil: they are equal. The path has no data, so it may stand in a log.
+    static func path(_ value: Any, _ copy: Any) -> String? {
+        var difference = Self()
+        return difference.find(value, copy)
+    }
+
+    private mutating func find(_ value: Any, _ copy: Any) -> String? {
+        let type = type(of: value)
+        guard type == Swift.type(of: copy) else { return "" }
+        // The type is asked, because a cast of the value would look through its optionals.
+        let isEqual = (type as? any Equatable.Type)?.areEqual(value, copy)
+        if isEqual == true { return nil }
+        let (one, other) = (Mirror(reflecting: value), Mirror(reflecting: copy))
+        switch one.displayStyle {
+        case .class:
+            // `==` of a class may compare identities.
+            let pair = [ObjectIdentifier(value as AnyObject), ObjectIdentifier(copy as AnyObject)]
+            return visited.insert(pair).inserted ? findInChildren(one, other) : nil
+        case .collection, .optional: return findInChildren(one, other)
+        case .set: return ""
+        case .dictionary:
+            guard let entries = value as? [AnyHashable: Any], let copies = copy as? [AnyHashable: Any] else { break }
+            guard entries.count == copies.count else { return "" }
+            return entries.compactMap { key, entry in copies[key].map { find(entry, $0) } ?? "" }.min().map {
+                "[…]\($0)"
+            }
+        case .enum where one.children.isEmpty: return isEqual == nil && "\(value)" == "\(copy)" ? nil : ""
+        default: break
+        }
+        return findInChildren(one, other) ?? (isEqual == nil ? nil : "")
+    }
+
+    private mutating func findInChildren(_ one: Mirror, _ other: Mirror) -> String? {
+        guard one.children.count == other.children.count else { return "" }
+        for (index, (child, copy)) in zip(one.children, other.children).enumerated() {
+            guard child.label == copy.label else { return "" }
+            // A lazy property is computed again.
+            guard child.label?.hasPrefix("$__lazy_storage_$_") != true, let path = find(child.value, copy.value) else {
+                continue
+            }
+            if one.displayStyle == .optional { return path }
+            return (child.label.map { $0.hasPrefix(".") ? $0 : ".\($0)" } ?? "[\(index)]") + path
+        }
+        guard let base = one.superclassMirror, let otherBase = other.superclassMirror else { return nil }
+        return findInChildren(base, otherBase)
+    }
+}
+
+extension Equatable {
+    fileprivate static func areEqual(_ one: Any, _ other: Any) -> Bool {
+        guard let one = one as? Self, let other = other as? Self else { return false }
+        return one == other
+    }
+}

@@ -1,0 +1,69 @@
+import RaftoralBase
+import RaftoralModel
+import RaftoralTemporalMessages
+
+@testable import RaftoralEngine
+@testable import RaftoralRuntime
+
+typealias Code = @Sendable (WorkflowContext) async throws -> Int
+
+/// A strict workflow with the code of a test.
+struct Strict: Workflow {
+    typealias Failure = Declined
+    static let workflowType = "code"
+    static let isStrict = true
+    let code: Code
+
+    func run(_ unused: Int?, _ context: Context<Self>) async throws -> Int { try await code(context) }
+}
+
+/// One that makes no choice.
+struct Lenient: Workflow {
+    static let workflowType = "code"
+    let code: Code
+
+    func run(_ unused: Int?, _ context: Context<Self>) async throws -> Int { try await code(context) }
+}
+
+extension WorkflowRegistry {
+    static func of(isStrict: Bool, _ code: @escaping Code) -> WorkflowRegistry {
+        var registry = WorkflowRegistry()
+        if isStrict { registry.register(Strict(code: code)) } else { registry.register(Lenient(code: code)) }
+        return registry
+    }
+}
+
+extension TestCluster {
+    func signal(_ name: String, _ json: String) {
+        let input = Payload(data: Array(json.utf8)).list
+        execute(.signal(request: .init(workflowExecution: .init(workflowID: "w"), signalName: name, input: input)))
+    }
+
+    /// What a check before a deployment says. It has a loop and a clock of its own.
+    func verdict(on id: RunID, with code: WorkflowRegistry, _ clock: TestClock = TestClock()) throws -> RunReplay
+        .Outcome?
+    {
+        let (run, loop) = (try run(id), TestLoop())
+        let copy = WorkflowRun(
+            .init(workflowID: "w", type: run.type, version: 1, input: run.input),
+            ApplyContext(group: id.group, index: id.index, timeMilliseconds: 0))
+        for record in run.records { copy.insert(record) }
+        copy.namesCalls = run.namesCalls
+        copy.openSteps = run.openSteps
+        copy.cancelIndex = run.cancelIndex
+        let replay = RunReplay(copy, status: run.status, with: code, on: loop, clock)
+        var outcome: RunReplay.Outcome?
+        replay.start { outcome = $0 }
+        while loop.run(), let next = clock.nextDue { clock.advance(to: next) }
+        return withExtendedLifetime(replay) { outcome }
+    }
+
+    /// Node 1 crashes, starts with this code, and claims the run.
+    func deploy(_ code: WorkflowRegistry, for id: RunID) throws {
+        crash(1)
+        inbox = []
+        registry = code
+        try restart(1)
+        try changeOwner(id, to: 1)
+    }
+}

@@ -1,0 +1,119 @@
+import RaftoralBase
+import RaftoralModel
+import XCTest
+
+@testable import RaftoralRuntime
+
+/// Steps and runs that are cancelled, queued, parked or stopped.
+final class InterruptionTests: XCTestCase {
+    @TaskLocal static var tenant = 0
+
+    func test_aWaitForAThreadCostsNoTimeout() throws {
+        let threads = TestLoop()
+        let workflow = Lenient { context in
+            try await context.step("send", timeout: .seconds(5), retry: .none) {
+                try await context.pause(for: .seconds(4))
+                return 1
+            }
+        }
+        let (cluster, id) = try TestCluster.running(workflow, threads: threads, until: .seconds(60))
+        for minute: UInt64 in 2...6 {
+            threads.run()
+            cluster.run(until: .seconds(60 * minute))
+        }
+        XCTAssertEqual(try cluster.outcome(id), "completed 1")
+    }
+
+    func test_aStopLeavesNoQueuedSingleAttemptInDoubt() throws {
+        let threads = TestLoop()
+        let (cluster, id) = try TestCluster.running(
+            Strict { try await $0.step("wire", retry: .none) { Int($0.epoch.rawValue) } }, threads: threads)
+        XCTAssertEqual(cluster[1].runtime?.finishSteps(), false)
+        threads.run()
+        cluster.run(until: .seconds(1))
+        XCTAssertEqual(cluster[1].runtime?.finishSteps(), true)
+        try cluster.restartOwner(of: id)
+        threads.run()
+        cluster.run()
+        XCTAssertEqual(try cluster.outcome(id), "completed 2")
+    }
+
+    func test_aStrictSagaLetsAnUnboundStepEndForAWhile() throws {
+        for (seconds, effects) in [
+            (RunExecution.shieldedSecondsMax, ["undo"]), (RunExecution.shieldedSecondsMax + 2, []),
+        ] {
+            let ledger = Ledger()
+            let (cluster, id) = try TestCluster.running(
+                Strict { context in
+                    try await context.saga { undo in
+                        async let _: Void = {
+                            try await context.step("flight") { try await context.pause(for: .seconds(seconds)) }
+                            undo("cancel") { _ in ledger.record("undo") }
+                        }()
+                        try await context.sleep(for: .seconds(1))
+                        throw Declined()
+                    }
+                })
+            XCTAssertEqual(try cluster.run(id).status, .failed)
+            XCTAssertEqual(ledger.all, effects)
+        }
+    }
+
+    func test_aLoopThatIgnoresItsCancellationStalls() throws {
+        let ledger = Ledger()
+        let (cluster, id) = try TestCluster.running(
+            Lenient { context in
+                for _ in 0..<2 * RunExecution.refusedCallCountMax { try? await context.sleep(for: .seconds(600)) }
+                ledger.record("spun")
+                return 0
+            }, until: 0)
+        try cluster.deploy(cluster.registry, for: id)
+        cluster.cancel()
+        cluster.run()
+        XCTAssertEqual(StallCause(reason: try cluster.run(id).stalled), .endlessLoop)
+        XCTAssertEqual(ledger.all, [])
+        XCTAssertEqual(cluster[1].runtime?.taskCount, 0)
+    }
+
+    func test_aRunSeesNoTaskLocalValueOfItsStarter() throws {
+        let (cluster, id) = try Self.$tenant.withValue(7) { try TestCluster.running(Lenient { _ in Self.tenant }) }
+        XCTAssertEqual(try cluster.outcome(id), "completed 0")
+    }
+
+    func test_aRunThatIsParkedWhileItAwaitsAnActorContinues() throws {
+        let world = World(seed: 1)
+        let cluster = TestCluster(
+            registry: .of(isStrict: true) { context in
+                async let _ = context.next(WorkflowSignal<Int>("never"))
+                for _ in 0..<3 { await BusyActor(world).visit() }
+                return 1
+            })
+        world.clock = cluster.clock
+        let id = try cluster.startRun("code")
+        cluster.run(until: 0)
+        XCTAssertEqual(cluster[1].runtime?.release(id), true)
+        cluster.run()
+        XCTAssertEqual(try cluster.outcome(id), "completed 1")
+    }
+
+    func test_aReplayWaitsForATaskOnlySoLong() throws {
+        let world = World(seed: 1)
+        func code(hasStep: Bool) -> WorkflowRegistry {
+            .of(isStrict: true) { context in
+                async let signal = context.next(WorkflowSignal<Int>("never"))
+                await BusyActor(world).visit()
+                if hasStep { try await context.step("late") {} }
+                return try await signal
+            }
+        }
+        let cluster = TestCluster(registry: code(hasStep: true))
+        world.clock = cluster.clock
+        let id = try cluster.startRun("code")
+        cluster.run()
+        try cluster.deploy(code(hasStep: false), for: id)
+        cluster.run(until: .milliseconds(ReplayGate.awayMillisecondsMax - 1))
+        XCTAssertEqual(try cluster.run(id).stalled, "")
+        cluster.run(until: .milliseconds(ReplayGate.awayMillisecondsMax + 1_000))
+        XCTAssertTrue(try cluster.run(id).stalled.hasSuffix("waits for something else before it"))
+    }
+}

@@ -1,0 +1,207 @@
+import Foundation
+import RaftoralBase
+import RaftoralModel
+import XCTest
+
+@testable import RaftoralEngine
+@testable import RaftoralRuntime
+
+/// Draws workflows, and restarts each at each entry of its log, with the same or with edited code. Its effects have to be those
+/// of an undisturbed run, unless it stalls without a wrong one. RAFTORAL_DRAWN_SEEDS=FIRST-LAST chooses other seeds.
+final class GeneratedWorkflowTests: XCTestCase {
+    func test_restartsAndEditsGiveTheEffectsOfAnUndisturbedRun() throws {
+        let bounds = (ProcessInfo.processInfo.environment["RAFTORAL_DRAWN_SEEDS"] ?? "1-200").split(separator: "-").compactMap { UInt64($0) }
+        var counts: [String: Int] = [:]
+        for seed in bounds[0]...bounds[1] {
+            if let fault = try DrawnCase(seed: seed).firstFault(&counts) { XCTFail("seed \(seed): \(fault)") }
+        }
+        print("drawn workflows: \(counts.sorted { $0.key < $1.key }.map { "\($0.value) \($0.key)" })")
+        XCTAssertGreaterThan(counts["ended", default: 0], 10 * counts["stalled", default: 0])
+        XCTAssertGreaterThan(counts["stalled after an edit", default: 0], 0)
+        XCTAssertGreaterThan(counts["ended after an edit", default: 0], 0)
+    }
+
+    func test_runsWithTheRulesOfTheLastReleaseFail() throws {
+        var counts: [String: Int] = [:]
+        let faults = try (1...100).compactMap { try DrawnCase(seed: $0, level: 9).firstFault(&counts) }
+        for kind in ["has a second key", "has the key of", "no undisturbed run", "has a second attempt"] {
+            XCTAssertTrue(faults.contains { $0.contains(kind) }, kind)
+        }
+    }
+}
+
+private final class DrawnCase {
+    private let seed: UInt64
+    private let level: UInt32
+    private var drawer: PieceDrawer
+    private let piece: Piece
+    private let endings: Set<Ending>
+    /// The entry after which a client cancels the run.
+    private let cancellation: Int?
+
+    init(seed: UInt64, level: UInt32 = Version.protocolLevel) {
+        self.seed = seed
+        self.level = level
+        drawer = PieceDrawer(random: SeededRandom(seed: seed), isStrict: seed.isMultiple(of: 2))
+        piece = drawer.workflow()
+        endings = Ending.all(of: piece)
+        cancellation = drawer.chance(4) ? drawer.number(below: 10) : nil
+    }
+
+    private var mayEndEarly: Bool { piece.mayEndEarly || cancellation != nil }
+
+    func firstFault(_ counts: inout [String: Int]) throws -> String? {
+        for entry in 0..<200 {
+            for isEdited in drawer.isStrict ? [false, true] : [false] {
+                let trial = try Trial(piece, drawer.isStrict, seed: seed << 8 + UInt64(entry), level, cancellation)
+                defer { trial.cluster.crash(1) }
+                let isOver = try !trial.advance(entryCount: entry)
+                let fault = try isEdited ? deploy(trial, &counts) : restart(trial, &counts)
+                if let fault { return "entry \(entry): \(fault)\n\(piece)\n\(try trial.description)" }
+                if isOver { return nil }
+            }
+        }
+        return "the run does not end"
+    }
+
+    private func restart(_ trial: Trial, _ counts: inout [String: Int]) throws -> String? {
+        try trial.restart(with: piece)
+        try trial.advance(entryCount: drawer.number(below: 6))
+        try trial.restart(with: piece)
+        try trial.advance()
+        let stall = try trial.stall
+        counts[stall.isEmpty ? "ended" : piece.isLossy ? "refused a value" : "stalled", default: 0] += 1
+        // No right result exists if the order of a loop decides where it ends, or if an actor decides a race.
+        // Nor does a history tell a wait beside a loop from the wait of its first item.
+ if !stall.isEmpty, !piece.isLossy, !stall.contains("beside another id"), !(mayEndEarly && (piece.hasLoop || piece.hasActor)) { return "needless stall: \(stall)" }
+        return try trial.fault(among: endings)
+    }
+
+    private func deploy(_ trial: Trial, _ counts: inout [String: Int]) throws -> String? {
+        let changesSignals = drawer.chance(4)
+        let edited = changesSignals ? piece : drawer.edited(piece)
+        let newEndings = Ending.all(of: edited)
+        // The stated limit: nothing knows of a running step, unless the new code comes to it again.
+        let running = try trial.unrecordedEffects
+        guard running.isEmpty || !mayEndEarly && newEndings.contains(where: { running.isSubset(of: $0.effects) }) else { return nil }
+        trial.world.forgetTimes()
+        let verdict = try trial.verdict(on: edited, changesSignals: changesSignals)
+        try trial.restart(with: edited, changesSignals: changesSignals)
+        try trial.advance()
+        let diverges = try StallCause(reason: trial.stall) == .nonDeterminism
+        if let verdict, !piece.hasLoop, !piece.hasActor, diverges == (verdict == .same) { return "the check says \(verdict)\nedited: \(edited)" }
+        counts[try trial.stall.isEmpty ? "ended after an edit" : "stalled after an edit", default: 0] += 1
+        if try !trial.stall.isEmpty {
+            trial.world.forgetTimes()
+            try trial.restart(with: piece)
+            try trial.advance()
+        }
+        return try trial.fault(among: endings.union(newEndings), mayWait: changesSignals).map { "\($0)\nedited: \(edited)" }
+    }
+}
+
+/// One run of a drawn workflow, with its clients and its operator.
+private final class Trial {
+    let world: World
+    let cluster: TestCluster
+    private let isStrict: Bool
+    private let cancellation: Int?
+    private var entryCount = 0
+    private let id: RunID
+
+    init(_ piece: Piece, _ isStrict: Bool, seed: UInt64, _ level: UInt32, _ cancellation: Int?) throws {
+        world = World(seed: seed)
+        self.isStrict = isStrict
+        self.cancellation = cancellation
+        cluster = TestCluster(nodeCount: 1, registry: Self.registry(piece, DrawnCode(world: world, isStrict: isStrict)), level: level)
+        world.clock = cluster.clock
+        // A repeated proposal overtakes others.
+        cluster.fault = { [world] _ in world.random.next() % 10 == 0 ? .outcomeUnknown("no leader") : nil }
+        id = try cluster.startRun("code")
+        for case .signal(let number) in piece.all {
+            _ = cluster.clock.schedule(after: 3 * world.duration().nanoseconds) { [unowned cluster] in
+                cluster.signal("\(number)", #"{"by":"Ada"}"#)
+            }
+        }
+    }
+
+    private static func registry(_ piece: Piece, _ code: DrawnCode) -> WorkflowRegistry {
+        .of(isStrict: code.isStrict) { context in
+            try await code.run(piece, context, nil)
+            return 0
+        }
+    }
+
+    var stall: String { get throws { try XCTUnwrap(cluster[1].machine.run(id.index)).swift.stallReason } }
+
+    var unrecordedEffects: Set<String> {
+        get throws {
+            let run = try cluster.run(id)
+            let recorded = Set(run.records.filter { $0.kind == .step }.map { StepKeys(run)[$0] })
+            return Set(world.effects.filter { !recorded.contains($0.key) }.values)
+        }
+    }
+
+    /// False: the run has come to rest before. Half of the time, the code gets to react to the last entry.
+    @discardableResult
+    func advance(entryCount count: Int = 10_000) throws -> Bool {
+        let end = entryCount + count
+        while entryCount < end {
+            let before = entryCount
+            cluster.run {
+                entryCount += 1
+                return false
+            }
+            if entryCount == before { return false }
+            answerLostAttempts()
+            if before == cancellation { cluster.cancel() }
+        }
+        if world.random.next() % 2 == 0 { cluster.loop.run() }
+        return true
+    }
+
+    private func answerLostAttempts() {
+        for step in cluster.pausedSteps(id) {
+            guard let run = try? cluster.run(id), let position = UInt32(step.id.prefix { $0 != "/" }),
+                run.pauses[position]?.errorType == StepPause.interruptedType
+            else { continue }
+            world.attempted = []
+            cluster.answer(step, .retry)
+        }
+    }
+
+    func restart(with piece: Piece, changesSignals: Bool = false) throws {
+        guard try !cluster.run(id).status.isEnded else { return }
+        try cluster.deploy(Self.registry(piece, DrawnCode(world: world, isStrict: isStrict, changesSignals: changesSignals)), for: id)
+    }
+
+    /// Nil for a run that has ended.
+    func verdict(on piece: Piece, changesSignals: Bool) throws -> RunReplay.Outcome? {
+        guard try !cluster.run(id).status.isEnded else { return nil }
+        let (code, clock) = (DrawnCode(world: World(seed: 1), isStrict: isStrict, changesSignals: changesSignals), TestClock())
+        code.world.clock = clock
+        return try cluster.verdict(on: id, with: Self.registry(piece, code), clock)
+    }
+
+    /// - Parameter mayWait: for a signal that fits.
+    func fault(among endings: Set<Ending>, mayWait: Bool = false) throws -> String? {
+        if let fault = world.faults.first { return fault }
+        let (run, effects) = (try cluster.run(id), Set(world.effects.values))
+        // A cancellation ends a pause, and the code cannot know that such a step has acted.
+        if run.cancelIndex > 0, run.records.contains(where: { $0.failure.contains("single attempt") || $0.failure.contains("stored") }) {
+            return nil
+        }
+        let status: Ending.Status? = [.completed: .completed, .failed: .failed, .cancelled: .cancelled][run.status]
+        if status == nil, try stall.isEmpty, !mayWait { return "the run neither ends nor stalls" }
+        let isPossible = endings.contains { status == nil ? effects.isSubset(of: $0.effects) : $0.status == status && $0.effects == effects }
+        return isPossible ? nil : "no undisturbed run is \(run.status) with \(effects.sorted())"
+    }
+
+    var description: String {
+        get throws {
+            let run = try cluster.run(id)
+            let lines = run.records.map { "\($0.position) \(Call($0).title), entry \($0.index), epoch \($0.epoch), \($0.call.text) \($0.failure)" }
+            return (lines + ["cancelled at \(run.cancelIndex)", run.failure] + cluster[1].messages).joined(separator: "\n")
+        }
+    }
+}

@@ -308,3 +308,46 @@ def test_no_reset_repeats_a_completed_single_attempt_that_chose_to_pause(order):
     order.decide()
     assert list(order.plan(event_id=4).broken_conditions) == ["actsOnce"]
     assert not order.plan(event_id=len(order.kinds())).obstacle
+
+
+def begin_child(parent, name, *make_commands):
+    child = other(parent, name)
+    parent.complete(parent.task(), command("start_child_workflow_execution", **child.start_request()), **FUNCTION)
+    if make_commands:
+        child.complete(child.task(), *(make(child) for make in make_commands), **FUNCTION)
+    return child
+
+
+@pytest.mark.parametrize("options", [PAUSING, TWICE], ids=["single", "keyed"])
+def test_a_reset_is_judged_by_the_descendants_that_it_would_start_again(order, options):
+    order.start()
+    middle = begin_child(order, "middle")
+    last = begin_child(middle, "last", lambda run: step(run, "wire", **options))
+    assert "is still running" in order.plan(event_id=4).obstacle
+    last.finish(last.activity_task())
+    for run, parent in (last, middle), (middle, order):
+        run.decide(command("complete_workflow_execution"))
+        parent.history(having="child_workflow_execution_completed")
+    assert list(order.plan(event_id=4).broken_conditions) == ["actsOnce"] * (options is PAUSING)
+
+
+def test_the_answer_fail_says_nothing_of_a_steps_effect(order):
+    begin(order, step(order, "wire", **PAUSING))
+    exhaust(order)
+    pause = re.search(r'"pauseID" *: *"?(\d+)', order.command(f"step list --workflow {order.name} -o json")[1])
+    assert order.command(f"step fail {order.name} --pause {pause[1]}")[0] == 0
+    order.give_up(OUTAGE["message"])
+    assert "allows a single attempt" in order.plan().obstacle
+    assert order.plan().advice.action == "settle" and "in effect: wire" in order.plan().advice.text
+
+
+def test_a_parent_keeps_its_advice_after_the_repair_of_its_child(order):
+    order.start()
+    child = begin_child(order, "ship", lambda run: step(run, "ship", **TWICE))
+    for _ in range(2):
+        exhaust(child)
+    child.give_up(OUTAGE["message"])
+    order.history(having="child_workflow_execution_failed")
+    order.give_up(OUTAGE["message"])
+    child.repair()
+    assert order.plan().advice.action == "repair"

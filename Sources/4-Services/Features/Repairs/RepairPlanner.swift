@@ -93,6 +93,8 @@ struct RepairPlanner {
         let failure = try attempt(nil) { _ in
             if !question.filter.isEmpty {
                 answer.mayHaveReacted = try family.hasRuns(matching: question.filter)
+            } else if question.isForRestart {
+                answer.plan = try RestartPlanner(family: family).risks(ofChild: id, level: level)
             } else if question.isForCopy {
                 answer.plan = try CopyPlanner(family: family).effects(ofChild: id, title: question.title, level: level)
             } else if eventID == 0 {
@@ -138,14 +140,13 @@ struct RepairPlanner {
         }
         let point = RepairPoint(
             reason: .choice, eventID: eventID, faultID: 0, summary: "Continue from event \(eventID).")
-        let (steps, newest) = (RunSteps(of: whole), try family.run(of: run.request.workflowID))
+        let (steps, newest) = (RunSteps(of: whole, in: family.search.scope), try family.run(of: run.request.workflowID))
         let newer = "The workflow has newer runs. Their steps are not listed, and may run again, too."
         let isCopied = steps.isOfFunction && newest?.state.firstRunID != run.state.firstRunID
         if newest?.id != run.id { plan.doubt(.wanted, newer, hasConsent: !isCopied) }
         try compare(run, steps, point, options, level: 0, &plan)
         (plan.summary, plan.eventID) = (point.summary, eventID)
-        for step in steps.all + steps.paused where !step.allowsRetries {
-            guard step.isUnanswered || step.choosesPause && step.hasEnded && step.endID >= eventID else { continue }
+        for step in steps.all + steps.paused where step.needsAnswerToRepeat && step.endID >= eventID {
             plan.doubt(
                 .actsOnce, "The single attempt of \(step.title) may have acted, and would run again.")
         }
@@ -168,6 +169,9 @@ struct RepairPlanner {
             guard let child = step.child, let own = try self.plan(child: child, level: level + 1) else { continue }
             guard !family.isTooLarge || point.reason == .choice else { throw RepairObstacle(Self.excess) }
             for item in own.plan.items(.compensated) { plan.add(.compensated, item) }
+        }
+        try RestartPlanner(family: family).check(steps, level: level, &plan) {
+            point.drops($0) || $0.child == nil && point.retried.contains($0.eventID)
         }
         let difference = RunDifference(run, steps, point, options, at: family.search.scope.milliseconds, adding: plan)
         plan = difference.plan
@@ -229,7 +233,7 @@ struct RepairPlanner {
         throws -> (RepairPoint, RunSteps)
     {
         let whole = try family.withHistory(run)
-        let steps = RunSteps(of: whole)
+        let steps = RunSteps(of: whole, in: family.search.scope)
         // A cancelled child cannot be repaired, but its parent may start it again.
         for step in steps.all where step.isCompensation && role.level > 0 && run.state.status == .canceled {
             plan.add(.compensated, step)
@@ -328,7 +332,11 @@ struct RepairPlanner {
             open.removeAll { $0.eventID == eventID || isFanOut && $0.name == asking.name }
         }
         for step in open {
-            guard let child = step.child, let own = try plan(child: child, level: role.level + 1) else { continue }
+            guard let child = step.child, let own = try plan(child: child, level: role.level + 1) else {
+                // Somebody has repaired the child, so its failure was not meant.
+                if step.outcome == .failed { repair.plan.isAccidental = true }
+                continue
+            }
             guard !family.isTooLarge else { throw RepairObstacle(Self.excess) }
             if own.plan.obstacle.isEmpty {
                 repair.resets += own.resets

@@ -42,12 +42,15 @@ extension RepairPlan {
             for item in change.items { add(effect, item) }
         }
         add(warnings: other.warnings)
+        add(givenUp: other.givenUpSteps)
         keptStepCount += other.keptStepCount
         if let reason = other.cautions.first { caution(reason) }
         isAccidental = isAccidental || other.isAccidental
     }
 
     mutating func add(warnings new: [String]) { Self.add(new, to: &warnings) }
+
+    mutating func add(givenUp new: [String]) { Self.add(new, to: &givenUpSteps) }
 
     mutating func add(risks new: [String], against conditions: [String]) {
         Self.add(new, to: &risks)

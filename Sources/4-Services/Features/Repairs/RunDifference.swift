@@ -59,7 +59,7 @@ struct RunDifference {
     private mutating func compare(dropped step: RunStep, isAfterFailure: Bool) {
         if step.child != nil, !step.hasEnded {
             plan.add(warnings: [
-                "The \(step.title) may still be running, and the new run does not take it over. Terminate it first."
+                "The \(step.title) may still be running, and the new run does not take it over."
             ])
         }
         if step.child != nil, step.inheritsKeys {
@@ -146,13 +146,14 @@ struct RunDifference {
         let keepsKey = step.kind == .step ? isResumed || !options.decidesAgain : isResumed && step.kind == .activity
         if step.isInDoubt, !keepsKey {
             doubt(.actsOnce, "The \(step.title) may have taken effect, and would get a new idempotency key.", of: step)
-        } else if step.isInDoubt, !step.allowsRetries {
+        } else if step.isInDoubt && !step.allowsRetries || step.needsAnswerToRepeat {
             doubt(.actsOnce, "The \(step.title) allows a single attempt, and that may have taken effect.", of: step)
         } else if step.kind == .operation, step.startedID != nil, isResumed {
             doubt(
                 .actsOnce, "The \(step.title) had started, and its handler would begin anew, with all its steps.",
                 of: step)
         }
+        if step.wasGivenUp { plan.add(givenUp: [step.name.shortened(to: 100)]) }
         if step.isFinalFailure, !step.isCompensation {
             plan.caution("The \(step.title) has failed on purpose.")
         } else if step.hasUsedOnlyAttempt || !step.allowsRetries && step.startedID != nil && !step.wasRefused {

@@ -33,19 +33,21 @@ struct RunStep {
     /// The step may have had its effect, although no worker has reported its result.
     var isInDoubt = false
     var allowsRetries = true
-    /// A Swift step has used up its only attempt. Its history has no retry policy, so `allowsRetries` stays true.
+    /// A Swift step has used up its only attempt. Unless it pauses, its history does not tell, so `allowsRetries` stays true.
     var hasUsedOnlyAttempt = false
     var wasRetried = false
     /// A run before a repair or a reset may have made attempts, of which this one knows nothing.
     var hadEarlierRun = false
     /// It has used up its attempts, and no operator has answered.
     var isUnanswered = false
-    /// Its code has asked that only an operator gives it further attempts.
+    /// Its code or its namespace has asked that only an operator gives it further attempts.
     var choosesPause = false
     /// The step, its retry policy or an operator has declared the failure final.
     var isFinalFailure = false
     /// It has said that it has not acted. After any other failure, only the answer may have been lost.
     var wasRefused = false
+    /// An operator has ended its pause by a failure, which says nothing of its effect.
+    var wasGivenUp = false
     /// Of a compensation: the `key` of its step. Empty: the SDK could not tell.
     var undoneKey = ""
     /// No second run can start this child.
@@ -65,6 +67,10 @@ struct RunStep {
 
     var title: String { "\(kind.rawValue) \(name.shortened(to: 100))" }
     var hasEnded: Bool { endID != .max }
+    /// Its single attempt may have acted, and only an operator's word runs it again.
+    var needsAnswerToRepeat: Bool {
+        !allowsRetries && (isUnanswered || choosesPause && !wasRefused && (hasEnded || isInDoubt))
+    }
     /// Durable functions give their steps such ids, from which the idempotency keys follow.
     var isOfFunction: Bool { kind == .activity && key.includes("#") }
     var isCompensation: Bool { !undoneKey.isEmpty || isOfFunction && key.hasPrefix("undo ") }
@@ -91,12 +97,14 @@ struct RunSteps {
     /// The code has failed the workflow, and has said that a retry would not help.
     private(set) var hasFinalFailure: Bool
     let hasTimedOut: Bool
+    private let namespaceChoice: OnMaxAttempts?
     /// The last event that marks a repair or a reset.
     private var resetID: Int64 = 0
     private var indexes: [Int64: Int] = [:]
 
     /// Precondition: the history is whole.
-    init(of run: Execution) {
+    init(of run: Execution, in scope: SearchScope? = nil) {
+        namespaceChoice = scope?.pausesSteps == true ? .pause : nil
         hasTimedOut = run.state.status == .timedOut
         hasFinalFailure = run.state.function?.hasFinalFailure == true
         let keys = run.function.map(StepKeys.init)
@@ -104,7 +112,7 @@ struct RunSteps {
             guard let whole = run.history.event(id), let event = whole.attributes else { continue }
             let record = run.isSwiftWorkflow ? whole.checkpoint : nil
             timeline.read(whole, id, record)
-            if let record, record.kind == .step { read(step: record, key: keys?[record.position] ?? "", id) }
+            if let record, record.kind == .step { read(step: record, key: keys?[record] ?? "", id) }
             readBeginning(event, id)
             readProgress(event, id)
             if let record, let begunID = timeline.firstEvent(afterBeginningOf: record.position) {
@@ -117,13 +125,15 @@ struct RunSteps {
             change(start.initiatedEventID) { $0.child = start.workflowExecution }
         }
         readAttempts(of: run)
-        paused = run.swift.unfinishedPauses.map {
-            RunStep(
-                kind: .step, name: $0.step?.attributes.activityType.name ?? "", key: keys?[$0.position] ?? "",
-                eventID: .max,
-                taskID: .max, begunID: .max, isInDoubt: true, allowsRetries: $0.step?.isSingleAttempt == false,
-                isUnanswered: true,
-                undoneKey: $0.undoneKey)
+        // Of the announced ones, only single attempts are more than any running step.
+        let pauses = Dictionary(run.swift.unfinishedPauses.map { ($0.position, $0) }) { first, _ in first }
+        paused = run.swift.openSteps.compactMap { open in
+            let (pause, call) = (pauses[open.position], open.view.call)
+            guard pause != nil || open.attempt > 0 && call.traits.contains(.runsOnce) else { return nil }
+            return RunStep(
+                kind: .step, name: open.name, key: keys?[open.position, number: call.keyNumber] ?? "", eventID: .max,
+                taskID: .max, begunID: .max, isInDoubt: true, allowsRetries: pause?.step?.isSingleAttempt == false,
+                isUnanswered: true, undoneKey: pause?.undoneKey ?? "")
         }
     }
 
@@ -169,6 +179,9 @@ struct RunSteps {
             $0.isFinalFailure = record.isFinal
             $0.hasUsedOnlyAttempt = record.hasUsedUpAttempts && record.attempt == 1
             $0.undoneKey = record.undoneKey
+            $0.wasGivenUp = record.isFinal && record.hasUsedUpAttempts
+            $0.choosesPause = record.call.traits.contains(.runsOnce)
+            $0.allowsRetries = !$0.choosesPause
         }
         joinAdjacentFailure(id)
     }
@@ -185,9 +198,10 @@ struct RunSteps {
         switch event {
         case .activityTaskScheduledEventAttributes(let step):
             add(.activity, step.activityType.name, step.activityID, id)
+            let choice = step.retryPolicy?.onMaxAttempts ?? namespaceChoice
             change(id) {
                 $0.allowsRetries = step.retryPolicy.map { $0.maximumAttempts != 1 } ?? false
-                $0.choosesPause = step.retryPolicy?.onMaxAttempts == .pause
+                $0.choosesPause = choice == .pause
                 guard $0.isCompensation else { return }
                 let undone = (try? Temporal.Payloads(decoding: step.input))?.payloads.first?.metadata["undoes"]
                 $0.undoneKey = String(decoding: undone ?? [], as: UTF8.self)
@@ -259,6 +273,7 @@ struct RunSteps {
                 // Our SDKs do not retry a misuse of their API either, but a fix helps.
                 $0.isFinalFailure = step.retryState == .nonRetryableFailure && $0.failure?.cause != "UsageError"
                 $0.wasRefused = $0.isFinalFailure && !$0.wasRetried && $0.failure?.isFinal == true
+                $0.wasGivenUp = $0.isFinalFailure && $0.choosesPause && $0.failure?.isFinal != true
                 // Its worker has stopped the body, or an operator has failed it after a timeout.
                 $0.isInDoubt = $0.failure?.isInterruption == true
             }

@@ -97,6 +97,7 @@ extension Advice {
             let steps =
                 copy?.items(.forgotten) ?? plan.items(.retried) + plan.items(.forgotten) + plan.items(.staysFailed)
             var left = steps.filter { $0.outcome != RunStep.Outcome.failed.rawValue }.prefix(10).map(\.name)
+            left += plan.givenUpSteps.filter { name in copy?.items(.forgotten).contains { $0.name == name } ?? true }
             if copy == nil, plan.keptStepCount > 0 { left.append("its completed steps") }
             if left.isEmpty {
                 self.init(.dismiss, "\(text) You can take it off the list")

@@ -100,25 +100,38 @@ struct OrderService {
             } catch { return print("\(error)") }
         }
         guard let address = value("--address").flatMap({ HostPort($0) }) else {
-            return print("usage: order-service --address HOST:PORT [--bootstrap | --peers HOST:PORT [--spare]]")
+            return print(
+                "usage: order-service --address HOST:PORT [--bootstrap | --peers HOST:PORT [--spare] [--non-voter]]")
         }
         let peers = value("--peers").flatMap { HostPort($0) }
         var configuration = NodeConfiguration(
             address: address, dataDirectory: "orders-\(address.port)", bootstrap: words.contains("--bootstrap"),
             peers: peers.map { [$0] } ?? [], discoveryTimeoutSeconds: 300)
         configuration.isSpare = words.contains("--spare")
+        configuration.isNonVoter = words.contains("--non-voter")
         let thread = try LoopThread()
         let world = World(path: "world")
         let node = try await RunningNode.start(configuration, on: thread.loop) { workflows in
             workflows.register(BuyOrder(world: world))
             workflows.register(Shipment(world: world))
             workflows.register(Count())
+            workflows.register(Mistake())
+            workflows.register(Wire(world: world))
+            workflows.register(Wages(world: world))
         }
+        // Left alone, it ends.
+        let life = Task { try await Task.sleep(for: .seconds(3600)) }
+        signal(SIGTERM, SIG_IGN)
+        let termination = DispatchSource.makeSignalSource(signal: SIGTERM, queue: .global())
+        termination.setEventHandler { @Sendable in life.cancel() }
+        termination.resume()
+        defer { termination.cancel() }
         print("node \(node.id) serves at \(node.address). Press Ctrl+C to end it.")
         fflush(nil)
-        // Tests kill it. Left alone, it ends.
-        try await Task.sleep(for: .seconds(3600))
-        await node.shutdown()
+        _ = await life.result
+        print("stopping")
+        fflush(nil)
+        await node.shutdown(grace: .seconds(60))
         await thread.end()
     }
 }

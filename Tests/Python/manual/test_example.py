@@ -3,6 +3,8 @@
 import re
 import subprocess
 
+from support.nodes import Program, free_port, wait_for
+
 
 def test_greeter(program, tmp_path):
     example = program.parent / "greeter"
@@ -43,3 +45,21 @@ def test_orders(program, tmp_path):
     # It may have come to the charge or not.
     assert cancelled.count("charged") == cancelled.count("refunded") and cancelled.count("reserved") == cancelled.count("released")
     assert cancelled.endswith("  cancelled: the customer changed her mind\n")
+
+
+def test_payroll(program, processes, tmp_path):
+    voter = processes.node("--bootstrap").wait_until_running()
+    processes.started.append(host := Program([program.parent / "payroll", f"127.0.0.1:{free_port()}", voter.address], tmp_path))
+
+    def run(*words):
+        return processes.run(*words, "--address", voter.address)
+
+    (tmp_path / "bank-is-down").touch()
+    wait_for("the code", lambda: run("workflow", "start", "Payroll", "--id", "may", "--input", '{"Ada":500,"Grace":700}')[0] == 0)
+    wait_for("the pause", lambda: "Unavailable" in run("step", "list")[1])
+    (tmp_path / "bank-is-down").unlink()
+    assert run("step", "retry", "may")[0] == 0
+    assert run("workflow", "result", "may")[0] == 0
+    assert sorted(path.read_text() for path in tmp_path.glob("payments/*")) == ["Ada 500\n", "Grace 700\n"]
+    host.process.terminate()
+    assert host.wait() == 0

@@ -5,6 +5,7 @@ import re
 import shlex
 import shutil
 import signal
+import textwrap
 
 from backups.folder_archive import archived_time
 from backups.payments import Payments
@@ -15,10 +16,10 @@ from support.nodes import free_port
 from support.reference_data import REPOSITORY
 
 
-def blocks(heading, page="disaster-recovery"):
+def blocks(heading, page="disaster-recovery", language=r"\w*"):
     text = (REPOSITORY / f"docs/operating/{page}.md").read_text()
     section = re.search(rf"^##+ {re.escape(heading)}\n(.*?)(?=^##|\Z)", text, re.MULTILINE | re.DOTALL)[1]
-    return re.findall(r"^```\w*\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)
+    return [textwrap.dedent(block) for block in re.findall(rf"^ *```{language}\n(.*?)^ *```$", section, re.MULTILINE | re.DOTALL)]
 
 
 class Site:
@@ -49,8 +50,9 @@ class Site:
         self.payments.balancer.addresses = [self.address(machine)]
 
     def follow(self, heading, replacing=None, page="disaster-recovery"):
-        """Returns the outputs of the commands in the section's first block."""
-        text = blocks(heading, page)[0]
+        """Returns the outputs of the commands in the section's `sh` blocks."""
+        text = "".join(blocks(heading, page, "sh"))
+        assert text, f"{heading} has no commands"
         if replacing:
             text = re.sub("|".join(replacing), lambda found: replacing[found[0]], text)
         return [self._run(line) for line in text.splitlines()]

@@ -351,3 +351,32 @@ def test_a_parent_keeps_its_advice_after_the_repair_of_its_child(order):
     order.give_up(OUTAGE["message"])
     child.repair()
     assert order.plan().advice.action == "repair"
+
+
+def continue_after_its_step(run):
+    run.finish(run.activity_task())
+    first = run.plan().run_id
+    run.decide(command("continue_as_new_workflow_execution"))
+    return first
+
+
+@pytest.mark.parametrize("condition", ["actsOnce", "notUndone"])
+def test_a_reset_is_judged_by_all_runs_that_it_would_repeat(order, condition):
+    order.start()
+    child = begin_child(order, "chain", lambda run: step(run, "mail"))
+    first = continue_after_its_step(child)
+    child.complete(child.task(), refund(child) if condition == "notUndone" else step(child, "wire", **PAUSING), **FUNCTION)
+    continue_after_its_step(child)
+    child.decide(command("complete_workflow_execution"))
+    order.history(having="child_workflow_execution_completed")
+    assert list(order.plan(event_id=4).broken_conditions) == [condition]
+    assert condition in child.plan(run=first, event_id=4).broken_conditions
+
+
+def test_no_hint_dismisses_what_an_earlier_run_has_charged(order):
+    begin(order, step(order, "charge"))
+    continue_after_its_step(order)
+    order.complete(order.task(), step(order, "ship"), **FUNCTION)
+    order.fail(order.activity_task())
+    order.give_up()
+    assert order.plan().advice.action == "settle"

@@ -86,7 +86,7 @@ struct CopyPlanner {
         if let step = (own.all + own.paused).first(where: { $0.isCompensation && $0.outcome != .completed }) {
             plan.refuse(
                 "The compensation '\(step.name)' of '\(id)' has not completed, so a new start would repeat a step that is "
-                    + "still in effect. Let it finish, or retry it. If you have undone the step by hand, start the workflow by its type."
+                    + "still in effect. Let it finish, or retry it as docs/functions/behavior.md says. If you have undone the step by hand, start the workflow by its type."
             )
         }
         var (next, counts): (RunSteps?, Bool) = (own, counts)

@@ -143,7 +143,11 @@ struct RepairPlanner {
         let (steps, newest) = (RunSteps(of: whole, in: family.search.scope), try family.run(of: run.request.workflowID))
         let newer = "The workflow has newer runs. Their steps are not listed, and may run again, too."
         let isCopied = steps.isOfFunction && newest?.state.firstRunID != run.state.firstRunID
-        if newest?.id != run.id { plan.doubt(.wanted, newer, hasConsent: !isCopied) }
+        if let newest, newest.id != run.id {
+            plan.doubt(.wanted, newer, hasConsent: !isCopied)
+            try RestartPlanner(family: family).checkRuns(
+                upTo: newest, after: run.id.index, "A newer run", level: 0, &plan)
+        }
         try compare(run, steps, point, options, level: 0, &plan)
         (plan.summary, plan.eventID) = (point.summary, eventID)
         for step in steps.all + steps.paused where step.needsAnswerToRepeat && step.endID >= eventID {
@@ -170,7 +174,7 @@ struct RepairPlanner {
             guard !family.isTooLarge || point.reason == .choice else { throw RepairObstacle(Self.excess) }
             for item in own.plan.items(.compensated) { plan.add(.compensated, item) }
         }
-        try RestartPlanner(family: family).check(steps, level: level, &plan) {
+        try RestartPlanner(family: family).checkChildren(of: steps, level: level, &plan) {
             point.drops($0) || $0.child == nil && point.retried.contains($0.eventID)
         }
         let difference = RunDifference(run, steps, point, options, at: family.search.scope.milliseconds, adding: plan)
@@ -210,6 +214,7 @@ struct RepairPlanner {
                 "The workflow '\(run.request.workflowID.shortened(to: 100))' has declared its failure final, but an outage may have caused it."
             )
         }
+        if steps.continuesWork { repair.plan.add(givenUp: [Advice.earlierSteps]) }
         repair.onlyCompensates = point.onlyCompensates(steps)
         if let obstacle = difference.obstacle { throw obstacle }
         if role == .selected { try requireNamedSteps(in: repair.plan, steps, point) }

@@ -1,51 +1,94 @@
+import RaftoralBase
 import RaftoralEngine
 import RaftoralMessages
 
-/// Judges a child that a repair or a reset would start again. That is a reset of the child and its descendants to their beginning.
+/// Judges the whole runs that a repair or a reset would execute again: the later runs of its workflow, and all runs of the children
+/// that it would start again, with their descendants.
 struct RestartPlanner {
     let family: Family
 
+    private var hasRoom: Bool { family.runCount < CopyPlanner.checkedHistoryCountMax && !family.isTooLarge }
+
+    /// What cannot be known needs consent only where steps pause. Other programs have not asked for this care.
+    private func doubt(
+        _ condition: SafetyCondition, _ evidence: String, about steps: RunSteps, _ plan: inout RepairPlan
+    ) {
+        let pauses = family.search.scope.pausesSteps || steps.all.contains(where: \.choosesPause)
+        plan.doubt(condition, evidence, hasConsent: !pauses)
+    }
+
     /// - Parameter isRestarted: whether the new run would start this child of the old one.
-    func check(_ steps: RunSteps, level: Int, _ plan: inout RepairPlan, where isRestarted: (RunStep) -> Bool) throws {
-        // Only where code can choose to pause, and by that ask for this care.
-        let isCareful = family.search.scope.pausesSteps || steps.all.contains(where: \.choosesPause)
+    func checkChildren(of steps: RunSteps, level: Int, _ plan: inout RepairPlan, where isRestarted: (RunStep) -> Bool)
+        throws
+    {
         for step in steps.all where step.kind == .child && isRestarted(step) {
-            guard family.runCount < CopyPlanner.checkedHistoryCountMax, !family.isTooLarge,
-                level < RepairPlanner.repairedLevelCountMax
-            else {
-                return plan.doubt(
-                    .actsOnce, "Too many children would start again to check them all.", hasConsent: !isCareful)
+            guard hasRoom, level < RepairPlanner.repairedLevelCountMax else {
+                return doubt(.actsOnce, "Too many children would start again to check them all.", about: steps, &plan)
             }
             if step.hasSingleUseID, steps.isOfFunction {
-                plan.doubt(
-                    .unhandled,
-                    "The id of the \(step.title) is used, so its start would fail, and the code may compensate.",
-                    hasConsent: !isCareful)
+                let text = "The id of the \(step.title) is used, so its start would fail, and the code may compensate."
+                doubt(.unhandled, text, about: steps, &plan)
             }
             let own = try risks(ofChild: step.key, level: level + 1)
             plan.add(risks: own.risks, against: own.brokenConditions)
+            if !own.obstacle.isEmpty, step.child != nil { doubt(.actsOnce, own.obstacle, about: steps, &plan) }
         }
     }
 
+    /// The plan has an obstacle if nothing is known of the child.
     func risks(ofChild id: String, level: Int) throws -> RepairPlan {
         var plan = RepairPlan()
         guard family.owns(id) else {
             return family.ask(.init(workflowID: id, level: UInt32(level), isForRestart: true))?.plan ?? plan
         }
-        guard let run = try family.run(of: id) else { return plan }
-        family.runCount += 1
-        let steps = RunSteps(of: try family.withHistory(run), in: family.search.scope)
         let title = "The child '\(id.shortened(to: 100))'"
+        guard let run = try family.run(of: id) else {
+            return RepairPlan(obstacle: "\(title) would start again, and its run is no longer stored.")
+        }
+        let newest = try checkRuns(upTo: run, after: 0, title, level: level, &plan)
         // Temporal's SDKs give each child a new id, unless the code chooses one.
-        if run.isRunning, steps.isOfFunction || run.isSwiftWorkflow || !run.pausedSteps.isEmpty {
+        if run.isRunning, newest?.isOfFunction == true || run.isSwiftWorkflow || !run.pausedSteps.isEmpty {
             plan.doubt(
                 .actsOnce,
                 "\(title) is still running. The new run cannot start it, and may compensate while it continues.")
         }
-        if let step = (steps.all + steps.paused).first(where: \.needsAnswerToRepeat) {
-            plan.doubt(.actsOnce, "\(title) would start again, and repeat the single attempt of \(step.title).")
-        }
-        try check(steps, level: level, &plan) { _ in true }
         return plan
+    }
+
+    /// Goes back through continue-as-new, retries and resets. Returns the steps of the newest run.
+    /// - Parameter start: only runs that began after this entry count.
+    @discardableResult
+    func checkRuns(upTo newest: Execution, after start: LogIndex, _ title: String, level: Int, _ plan: inout RepairPlan)
+        throws
+        -> RunSteps?
+    {
+        var first: RunSteps?
+        var open = [newest]
+        var seen: Set<String> = []
+        while let run = open.popLast() {
+            guard run.id.index > start else { continue }
+            family.runCount += 1
+            let steps = RunSteps(of: try family.withHistory(run), in: family.search.scope)
+            first = first ?? steps
+            if let step = (steps.all + steps.paused).first(where: \.needsAnswerToRepeat) {
+                plan.doubt(.actsOnce, "\(title) would run again, and repeat the single attempt of \(step.title).")
+            }
+            if steps.isOfFunction, let step = steps.all.first(where: \.isCompensation) {
+                plan.doubt(
+                    .notUndone,
+                    "\(title) has compensated with the \(step.title), and would count the undone step as done.")
+            }
+            try checkChildren(of: steps, level: level, &plan) { _ in true }
+            for id in [steps.predecessorID, steps.baseRunID].compactMap({ $0 }) where seen.insert(id).inserted {
+                if hasRoom, let earlier = try family.run(id, of: run.request.workflowID) {
+                    open.append(earlier)
+                } else {
+                    doubt(
+                        .actsOnce, "\(title) would run again, and not all its runs can be checked.", about: steps, &plan
+                    )
+                }
+            }
+        }
+        return first
     }
 }

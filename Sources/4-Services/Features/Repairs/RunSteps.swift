@@ -90,8 +90,11 @@ struct RunSteps {
     /// The local activities are those of an SDK that is built on Temporal's core, such as Python's or TypeScript's.
     private(set) var hasCoreMarkers = false
     private(set) var isOfFunction = false
-    /// It was continued as new.
-    private(set) var hasPredecessor = false
+    /// The run that this one continues as new, or retries.
+    private(set) var predecessorID: String?
+    var hasPredecessor: Bool { predecessorID != nil }
+    /// The code of its predecessor has done a part of its work.
+    private(set) var continuesWork = false
     /// The run of which a reset or a repair has made this one.
     private(set) var baseRunID: String?
     /// The code has failed the workflow, and has said that a retry would not help.
@@ -223,7 +226,8 @@ struct RunSteps {
             add(.cancellation, step.workflowExecution?.workflowID ?? "", "", id)
         case .markerRecordedEventAttributes(let marker): read(marker, id)
         case .workflowExecutionStartedEventAttributes(let start):
-            hasPredecessor = !start.continuedExecutionRunID.isEmpty
+            predecessorID = start.continuedExecutionRunID.isEmpty ? nil : start.continuedExecutionRunID
+            continuesWork = hasPredecessor && start.initiator != .retry && start.initiator != .cronSchedule
         // Field 3 of `WorkflowTaskCompletedMetadata` is the name of the SDK.
         case .workflowTaskCompletedEventAttributes(let task) where !isOfFunction:
             isOfFunction = NumberedFields(task.sdkMetadata[...]).text(3).hasPrefix("raftoral-")

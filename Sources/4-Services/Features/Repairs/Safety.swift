@@ -80,6 +80,7 @@ extension RepairPlan {
 extension Advice {
     enum Action: String { case repair, copy, dismiss, settle }
 
+    static let earlierSteps = "the steps before its continue-as-new"
     static let otherwise = "That is not advised for this run: 'raftoral workflow describe' says what is."
 
     init(_ action: Action?, _ text: String) { self.init(action: action?.rawValue ?? "", text: text) }
@@ -97,7 +98,9 @@ extension Advice {
             let steps =
                 copy?.items(.forgotten) ?? plan.items(.retried) + plan.items(.forgotten) + plan.items(.staysFailed)
             var left = steps.filter { $0.outcome != RunStep.Outcome.failed.rawValue }.prefix(10).map(\.name)
-            left += plan.givenUpSteps.filter { name in copy?.items(.forgotten).contains { $0.name == name } ?? true }
+            left += plan.givenUpSteps.filter { name in
+                name == Self.earlierSteps || copy?.items(.forgotten).contains { $0.name == name } ?? true
+            }
             if copy == nil, plan.keptStepCount > 0 { left.append("its completed steps") }
             if left.isEmpty {
                 self.init(.dismiss, "\(text) You can take it off the list")

@@ -22,7 +22,7 @@ extension Cluster {
         for service in services { service.drain() }
         health.leave()
         var isDrained = false
-        server.drain(grace: deadline - node.clock.now) { isDrained = true }
+        server.drain(grace: deadline - min(deadline, node.clock.now)) { isDrained = true }
         handOverLeadership()
         // The poll of an idle queue would take the whole grace. Those of a busy queue get their tasks first.
         let pollTimer = node.clock.schedule(after: .milliseconds(node.limits.node.farewellMilliseconds)) { [server] in

@@ -27,7 +27,7 @@ let imports: KeyValuePairs = [
     "2-Server/Audit": "Transport Protobuf Messages Access ProtoJSON Router Cluster Reactor",
     "3-StateMachine/Model": "Messages",
     "3-StateMachine/Engine": "Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model",
-    "4-Services/Runtime": "Messages Model FoundationEssentials Glibc Synchronization",
+    "4-Services/Runtime": "Messages Model Dispatch FoundationEssentials Glibc Synchronization",
     "4-Services/Workflows":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck Glibc",
     "4-Services/Features":

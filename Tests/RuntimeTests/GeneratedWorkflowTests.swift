@@ -10,7 +10,8 @@ import XCTest
 /// of an undisturbed run, unless it stalls without a wrong one. RAFTORAL_DRAWN_SEEDS=FIRST-LAST chooses other seeds.
 final class GeneratedWorkflowTests: XCTestCase {
     func test_restartsAndEditsGiveTheEffectsOfAnUndisturbedRun() throws {
-        let bounds = (ProcessInfo.processInfo.environment["RAFTORAL_DRAWN_SEEDS"] ?? "1-200").split(separator: "-").compactMap { UInt64($0) }
+        let bounds = (ProcessInfo.processInfo.environment["RAFTORAL_DRAWN_SEEDS"] ?? "1-200").split(separator: "-")
+            .compactMap { UInt64($0) }
         var counts: [String: Int] = [:]
         for seed in bounds[0]...bounds[1] {
             if let fault = try DrawnCase(seed: seed).firstFault(&counts) { XCTFail("seed \(seed): \(fault)") }
@@ -73,7 +74,11 @@ private final class DrawnCase {
         counts[stall.isEmpty ? "ended" : piece.isLossy ? "refused a value" : "stalled", default: 0] += 1
         // No right result exists if the order of a loop decides where it ends, or if an actor decides a race.
         // Nor does a history tell a wait beside a loop from the wait of its first item.
- if !stall.isEmpty, !piece.isLossy, !stall.contains("beside another id"), !(mayEndEarly && (piece.hasLoop || piece.hasActor)) { return "needless stall: \(stall)" }
+        if !stall.isEmpty, !piece.isLossy, !stall.contains("beside another id"),
+            !(mayEndEarly && (piece.hasLoop || piece.hasActor))
+        {
+            return "needless stall: \(stall)"
+        }
         return try trial.fault(among: endings)
     }
 
@@ -83,20 +88,26 @@ private final class DrawnCase {
         let newEndings = Ending.all(of: edited)
         // The stated limit: nothing knows of a running step, unless the new code comes to it again.
         let running = try trial.unrecordedEffects
-        guard running.isEmpty || !mayEndEarly && newEndings.contains(where: { running.isSubset(of: $0.effects) }) else { return nil }
+        guard running.isEmpty || !mayEndEarly && newEndings.contains(where: { running.isSubset(of: $0.effects) }) else {
+            return nil
+        }
         trial.world.forgetTimes()
         let verdict = try trial.verdict(on: edited, changesSignals: changesSignals)
         try trial.restart(with: edited, changesSignals: changesSignals)
         try trial.advance()
         let diverges = try StallCause(reason: trial.stall) == .nonDeterminism
-        if let verdict, !piece.hasLoop, !piece.hasActor, diverges == (verdict == .same) { return "the check says \(verdict)\nedited: \(edited)" }
+        if let verdict, !piece.hasLoop, !piece.hasActor, diverges == (verdict == .same) {
+            return "the check says \(verdict)\nedited: \(edited)"
+        }
         counts[try trial.stall.isEmpty ? "ended after an edit" : "stalled after an edit", default: 0] += 1
         if try !trial.stall.isEmpty {
             trial.world.forgetTimes()
             try trial.restart(with: piece)
             try trial.advance()
         }
-        return try trial.fault(among: endings.union(newEndings), mayWait: changesSignals).map { "\($0)\nedited: \(edited)" }
+        return try trial.fault(among: endings.union(newEndings), mayWait: changesSignals).map {
+            "\($0)\nedited: \(edited)"
+        }
     }
 }
 
@@ -113,7 +124,8 @@ private final class Trial {
         world = World(seed: seed)
         self.isStrict = isStrict
         self.cancellation = cancellation
-        cluster = TestCluster(nodeCount: 1, registry: Self.registry(piece, DrawnCode(world: world, isStrict: isStrict)), level: level)
+        cluster = TestCluster(
+            nodeCount: 1, registry: Self.registry(piece, DrawnCode(world: world, isStrict: isStrict)), level: level)
         world.clock = cluster.clock
         // A repeated proposal overtakes others.
         cluster.fault = { [world] _ in world.random.next() % 10 == 0 ? .outcomeUnknown("no leader") : nil }
@@ -172,13 +184,16 @@ private final class Trial {
 
     func restart(with piece: Piece, changesSignals: Bool = false) throws {
         guard try !cluster.run(id).status.isEnded else { return }
-        try cluster.deploy(Self.registry(piece, DrawnCode(world: world, isStrict: isStrict, changesSignals: changesSignals)), for: id)
+        try cluster.deploy(
+            Self.registry(piece, DrawnCode(world: world, isStrict: isStrict, changesSignals: changesSignals)), for: id)
     }
 
     /// Nil for a run that has ended.
     func verdict(on piece: Piece, changesSignals: Bool) throws -> RunReplay.Outcome? {
         guard try !cluster.run(id).status.isEnded else { return nil }
-        let (code, clock) = (DrawnCode(world: World(seed: 1), isStrict: isStrict, changesSignals: changesSignals), TestClock())
+        let (code, clock) = (
+            DrawnCode(world: World(seed: 1), isStrict: isStrict, changesSignals: changesSignals), TestClock()
+        )
         code.world.clock = clock
         return try cluster.verdict(on: id, with: Self.registry(piece, code), clock)
     }
@@ -188,20 +203,27 @@ private final class Trial {
         if let fault = world.faults.first { return fault }
         let (run, effects) = (try cluster.run(id), Set(world.effects.values))
         // A cancellation ends a pause, and the code cannot know that such a step has acted.
-        if run.cancelIndex > 0, run.records.contains(where: { $0.failure.contains("single attempt") || $0.failure.contains("stored") }) {
+        if run.cancelIndex > 0,
+            run.records.contains(where: { $0.failure.contains("single attempt") || $0.failure.contains("stored") })
+        {
             return nil
         }
         let status: Ending.Status? = [.completed: .completed, .failed: .failed, .cancelled: .cancelled][run.status]
         if status == nil, try stall.isEmpty, !mayWait { return "the run neither ends nor stalls" }
-        let isPossible = endings.contains { status == nil ? effects.isSubset(of: $0.effects) : $0.status == status && $0.effects == effects }
+        let isPossible = endings.contains {
+            status == nil ? effects.isSubset(of: $0.effects) : $0.status == status && $0.effects == effects
+        }
         return isPossible ? nil : "no undisturbed run is \(run.status) with \(effects.sorted())"
     }
 
     var description: String {
         get throws {
             let run = try cluster.run(id)
-            let lines = run.records.map { "\($0.position) \(Call($0).title), entry \($0.index), epoch \($0.epoch), \($0.call.text) \($0.failure)" }
-            return (lines + ["cancelled at \(run.cancelIndex)", run.failure] + cluster[1].messages).joined(separator: "\n")
+            let lines = run.records.map {
+                "\($0.position) \(Call($0).title), entry \($0.index), epoch \($0.epoch), \($0.call.text) \($0.failure)"
+            }
+            return (lines + ["cancelled at \(run.cancelIndex)", run.failure] + cluster[1].messages).joined(
+                separator: "\n")
         }
     }
 }

@@ -1,3 +1,4 @@
+import Foundation
 import RaftoralBase
 import RaftoralModel
 import XCTest
@@ -57,6 +58,47 @@ final class InterruptionTests: XCTestCase {
             XCTAssertEqual(try cluster.run(id).status, .failed)
             XCTAssertEqual(ledger.all, effects)
         }
+    }
+
+    func test_aStrictStepThatLosesARaceEndsIfItHasBegun() throws {
+        for threads in [nil, TestLoop()] {
+            let workflow = Strict { context in
+                try await withThrowingTaskGroup(of: Int.self) { group in
+                    group.addTask {
+                        try await context.step("charge") {
+                            try await context.pause(for: .seconds(3))
+                            return 1
+                        }
+                    }
+                    try await context.sleep(for: .seconds(1))
+                    group.cancelAll()
+                    return (try? await group.next()) ?? 0
+                }
+            }
+            let (cluster, id) = try TestCluster.running(workflow, threads: threads, until: .seconds(2))
+            threads?.run()
+            cluster.run()
+            XCTAssertEqual(try cluster.outcome(id), threads == nil ? "completed 1" : "completed 0")
+        }
+    }
+
+    func test_theLoopRunsNoCancellationHandlerOfABody() throws {
+        let (threads, loopThread, handled) = (TestLoop(), pthread_self(), expectation(description: "the handler"))
+        let workflow = Lenient { context in
+            try await context.step("fetch") {
+                try await withTaskCancellationHandler {
+                    try await Task.sleep(for: .seconds(600))
+                    return 0
+                } onCancel: {
+                    XCTAssertNotEqual(pthread_self(), loopThread)
+                    handled.fulfill()
+                }
+            }
+        }
+        let (cluster, _) = try TestCluster.running(workflow, threads: threads)
+        threads.run()
+        cluster.crash(1)
+        wait(for: [handled], timeout: 300)
     }
 
     func test_aLoopThatIgnoresItsCancellationStalls() throws {

@@ -32,7 +32,7 @@ final class ValueTests: XCTestCase {
 
     func test_ordinaryValuesComeBack() throws {
         let values: [any Codable] = [
-            Date(), UUID(), Data([0, 255]), try XCTUnwrap(Decimal(string: "19.990")),
+            URL(fileURLWithPath: "out/a.pdf"), Date(), UUID(), Data([0, 255]), try XCTUnwrap(Decimal(string: "19.990")),
             URL(string: "http://127.0.0.1/a?b"), 0.1 + 0.2,
             Float(0.1), UInt64.max, Set(1...50), Duration.milliseconds(5), 1...3, TimeZone.gmt, Choice.other, Animal(),
             Choice.some(Quote(), name: "é"), [Quote(), nil], ["a": nil, "b": Quote()],

@@ -55,10 +55,10 @@ package final class TrapNote {
     }
 
     private static func handle(_ number: Int32, _ info: UnsafeMutablePointer<siginfo_t>?) {
-        // sigaction(2), "The si_code field": a positive code comes from the kernel, and others have the sender's pid.
+        // sigaction(2), "The si_code field": a positive code comes from the kernel, and SI_TKILL from `abort`, but not from `kill`.
         let isFault = (info?.pointee.si_code ?? 0) > 0
         // Before the former actions return: with them, the trap of a second thread would end the process at once.
-        if pthread_getspecific(key) == nil, isFault || info?.pointee._sifields._kill.si_pid == getpid() {
+        if pthread_getspecific(key) == nil, isFault || info?.pointee.si_code == Int32(SI_TKILL) {
             alarm(5)
             witness?()
             alarm(0)

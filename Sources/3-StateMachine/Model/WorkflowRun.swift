@@ -76,8 +76,8 @@ public struct HistoryEvent: Equatable, Sendable {
     /// The idempotency key of the step that this compensation is bound to. Empty: it is no such compensation.
     package var undoneKey = ""
     package var call = CallMarks()
-    /// Of a wait: when it began.
-    package var begunMilliseconds: Int64
+    /// Of a wait: when it began. Nil in a run whose calls have no marks.
+    package var begunMilliseconds: Int64?
 
     public init(
         position: UInt32, kind: HistoryEventKind, key: String, value: Payload?, failure: String, attempt: UInt32,
@@ -94,11 +94,12 @@ public struct HistoryEvent: Equatable, Sendable {
         self.timeMilliseconds = timeMilliseconds
         self.fireAtMilliseconds = fireAtMilliseconds
         self.isPending = isPending
-        begunMilliseconds = timeMilliseconds
     }
 
     /// Of a timer; 0 for all else.
-    package var durationMilliseconds: Int64 { kind == .timer ? fireAtMilliseconds &- begunMilliseconds : 0 }
+    package var durationMilliseconds: Int64 {
+        kind == .timer ? fireAtMilliseconds &- (begunMilliseconds ?? fireAtMilliseconds) : 0
+    }
 
     /// What it counts for in the limits: its bytes, and an allowance for what is around them.
     package var byteCount: Int {
@@ -256,6 +257,9 @@ extension WorkflowRun {
     package func insert(_ record: HistoryEvent) {
         let place = index(of: record.position)
         if place == records.count { records.append(record) } else { records.insert(record, at: place) }
+        if namesCalls, record.kind != .step, record.begunMilliseconds == nil {
+            records[place].begunMilliseconds = record.timeMilliseconds
+        }
         byteCount += record.byteCount
         switch record.kind {
         case .signal, .update:

@@ -128,11 +128,11 @@ extension RunExecution {
             try await announce(claim, attempt: token.attempt)
             if !claim.mayHaveBegun { try Task.checkCancellation() }
         }
-        // The code registers a compensation when the step has returned, so an interrupted body would never be undone.
-        let precedesUndo = hasSagas && calls.isStrict && series.isStep && !series.isBound && WorkflowSaga.current != nil
+        // An interrupted body may have acted, and the code would never hear of it. Other code may rely on the interruption.
+        let needsResult = claim.mayHaveBegun || series.runsOnce || calls.isStrict && series.isStep
         do {
-            guard branches.hasForked, claim.mayHaveBegun || precedesUndo else { return try await perform(token) }
-            return try await shielded(perform, token)
+            guard branches.hasForked, needsResult else { return try await perform(token) }
+            return try await shielded(perform, token, mayHaveBegun: claim.mayHaveBegun)
         } catch let error as AttemptPostponed where series.runsOnce {
             try await announce(claim, attempt: 0)
             throw error

@@ -17,12 +17,15 @@ extension RunExecution {
     }
 
     /// Runs an attempt in a task of its own, which the cancellation of this one reaches late.
-    func shielded(_ body: StepBody, _ token: StepToken) async throws -> Payload {
+    /// - Parameter mayHaveBegun: it begins even if the cancellation comes while it waits for a thread.
+    func shielded(_ body: StepBody, _ token: StepToken, mayHaveBegun: Bool) async throws -> Payload {
         let attempt = LoopBound(Shielded(), to: executor.scheduler.loop)
         let execution = LoopBound(self, to: executor.scheduler.loop)
         await withoutActuallyEscaping(body) { body in
             attempt.value.body = body
-            await execution.value.run(attempt, token)
+            await ThreadBody.Withdrawal.$current.withValue(mayHaveBegun ? nil : .init()) {
+                await execution.value.run(attempt, token)
+            }
         }
         return try (attempt.value.outcome ?? .failure(CancellationError())).get()
     }
@@ -36,6 +39,7 @@ extension RunExecution {
         }
         try? await waitForChange(as: wait)
         if attempt.value.outcome == nil {
+            ThreadBody.Withdrawal.current?.set()
             try? await delay(.seconds(Self.shieldedSecondsMax), as: wait, outlastsTask: true)
             task.cancel()
         }

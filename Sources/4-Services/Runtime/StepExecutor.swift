@@ -66,7 +66,7 @@ extension RunExecution {
             }
             let scope = StepScope(run: executor, executor: threads.asUnownedTaskExecutor())
             return try await StepScope.$current.withValue(scope) {
-                try await withTaskExecutorPreference(threads) { try await offLoop(body, token, admitsAttempt) }
+                try await ThreadBody.run(body, token, on: threads, if: admitsAttempt)
             }
         }
         executor.scheduler.begin(name, of: executor)
@@ -74,19 +74,6 @@ extension RunExecution {
         let scope = StepScope(run: executor, executor: executor.asUnownedTaskExecutor())
         return try await StepScope.$current.withValue(scope) { try await body(token) }
     }
-}
-
-/// `@concurrent`: moves to the executor that the task prefers, but only for code of its own. Without any before the call
-/// of `body`, the compiler leaves the move out.
-@concurrent
-private func offLoop(
-    _ body: @Sendable (StepToken) async throws -> Payload, _ token: StepToken, _ admitsAttempt: @Sendable () -> Bool
-) async throws -> Payload {
-    withUnsafeCurrentTask { task in invariant(task != nil, "the body of a step runs in a task") }
-    // It may have waited for a thread until its step had timed out and was undone, or until another node had the run.
-    try Task.checkCancellation()
-    guard admitsAttempt() else { throw AttemptPostponed() }
-    return try await body(token)
 }
 
 /// Workflow code that has the loop at the moment. Asked for on any thread.

@@ -37,9 +37,9 @@ extension WorkflowContext {
         while true {
             let record = try await message(.signal, signal.name, durationMilliseconds: remaining)
             guard let payload = record.value else { return nil }
-            // The signal may have come to an earlier wait, which was cancelled.
+            // An earlier wait, which was cancelled, may have received the signal.
             let wait = execution.value.branches.caller.anchor.position.flatMap(execution.value.run.record)
-            let waited = UInt64(clamping: wait.map { record.timeMilliseconds &- $0.begunMilliseconds } ?? 0)
+            let waited = UInt64(clamping: wait?.begunMilliseconds.map { record.timeMilliseconds &- $0 } ?? 0)
             switch try await read(record, by: { try JSON.decode(Value.self, payload) }) {
             case .success(let value): return value
             case .failure(let error): if !execution.value.run.namesCalls { throw error }

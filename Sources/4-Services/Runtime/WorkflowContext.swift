@@ -66,8 +66,8 @@ public class WorkflowContext: @unchecked Sendable {
     /// systems, so that a body which runs twice acts once. Throws `StepFailed` when the step failed for good, in
     /// every replay. A step that has used up its attempts waits for an operator instead, where `OnMaxAttempts.pause` is chosen.
     ///
-    /// A step that has begun gets its outcome even if its task is cancelled: the body is cancelled, and the call returns its result
-    /// if it still has one. A body that blocks or computes for long belongs on `.threadPool`.
+    /// A step that has begun gets its outcome even if its task is cancelled, and the call returns its result if it has one. In a strict
+    /// workflow, the body first gets 30 s to finish. A body that blocks or computes for long belongs on `.threadPool`.
     @concurrent
     public func step<Output: Codable & Sendable>(
         _ name: String, retry: RetryPolicy = .default, on executor: StepExecutor? = nil,

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralMessages
+import RaftoralModel
 import RaftoralReactor
 import RaftoralRuntime
 
@@ -76,7 +77,9 @@ extension ReplayReport {
                     try await describe(
                         DescribeWorkflowRequest(workflowID: run.workflowID, runID: run.runID, namespace: namespace)))
                 checkedCount += 1
-                guard let reason = try await check(history) else { continue }
+                // No deployment resumes such a run, and its replay could end this process, too.
+                let isFatal = StallCause(reason: run.stalled) == .fatal
+                guard let reason = isFatal ? run.stalled : try await check(history) else { continue }
                 divergences.append(
                     Divergence(
                         workflowID: run.workflowID, runID: run.runID, runUUID: run.runUUID, type: run.type,

@@ -250,7 +250,9 @@ final class RecordedCalls {
     func mismatch(of record: Record, _ deed: String, hasPaused: Bool = false) -> Stall {
         let fact =
             hasPaused ? "the \(record.call.title) has paused there" : "the history holds the \(record.call.title)"
-        let advice = isReordered ? ". The ids come in another order than before: sort the items of the loop" : ""
+        let advice =
+            isReordered
+            ? ". If the code has not changed, its ids come in another order: sort the items of the loop" : ""
         return .divergence(at: record.position, "\(fact), the code \(deed)\(advice)")
     }
 }

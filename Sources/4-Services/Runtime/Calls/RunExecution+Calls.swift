@@ -15,7 +15,7 @@ extension RunExecution {
         branch.isInCall = true
         if hasSagas, claim.marks != nil, let saga = WorkflowSaga.undone ?? WorkflowSaga.current {
             if !call.isCompensation { saga.didCall(call, in: branch) }
-            // In another order, a loop could end before it comes to the step again, and nothing would undo it.
+            // In another order, a loop could end before it reaches the step again, and nothing would undo it.
             if call.isCompensation ? !saga.subjects.isEmpty : call.hasID { claim.needsAnnouncement = true }
         }
         return claim

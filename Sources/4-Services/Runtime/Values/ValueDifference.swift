@@ -1,3 +1,5 @@
+import FoundationEssentials
+
 /// Finds where a value and its decoded copy differ. A type that is `Equatable` decides by itself, and others are compared by their
 /// stored properties.
 struct ValueDifference {
@@ -16,6 +18,8 @@ struct ValueDifference {
         // The type is asked, because a cast of the value would look through its optionals.
         let isEqual = (type as? any Equatable.Type)?.areEqual(value, copy)
         if isEqual == true { return nil }
+        // JSON has a relative URL in its absolute form.
+        if type == URL.self { return (value as? URL)?.absoluteString == (copy as? URL)?.absoluteString ? nil : "" }
         let (one, other) = (Mirror(reflecting: value), Mirror(reflecting: copy))
         switch one.displayStyle {
         case .class:

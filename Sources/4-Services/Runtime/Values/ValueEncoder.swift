@@ -59,7 +59,7 @@ package struct ValueEncoder: Sendable {
 
     private static func change<Value>(_ value: Value, _ copy: Value) -> String? {
         ValueDifference.path(value, copy).map {
-            "\(Value.self)\($0) comes back changed from JSON: make its type encode and decode all that it has"
+            "\(Value.self)\($0) comes back changed from JSON: use a type that encodes and decodes all that it has"
         }
     }
 }

@@ -63,7 +63,7 @@ extension ClusterCommands {
                 faults.removeAll { !lasting.contains($0) }
             }
             guard !faults.isEmpty else { return }
-            let advice = "  • See 'Shards that do not fit' in docs/operating/recovery.md."
+            let advice = "  • See 'Shards that do not fit' in docs/operating/scaling.md."
             throw ClientFailure(lines: faults + [advice])
         }
 

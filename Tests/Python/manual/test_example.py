@@ -55,7 +55,7 @@ def test_payroll(program, processes, tmp_path):
         return processes.run(*words, "--address", voter.address)
 
     (tmp_path / "bank-is-down").touch()
-    wait_for("the code", lambda: run("workflow", "start", "Payroll", "--id", "may", "--input", '{"Ada":500,"Grace":700}')[0] == 0)
+    wait_for("the code", lambda: run("workflow", "start", "--type=Payroll", "--id", "may", "--input", '{"Ada":500,"Grace":700}')[0] == 0)
     wait_for("the pause", lambda: "Unavailable" in run("step", "list")[1])
     (tmp_path / "bank-is-down").unlink()
     assert run("step", "retry", "may")[0] == 0

@@ -1,5 +1,6 @@
 import RaftoralEngine
 import RaftoralMessages
+import RaftoralModel
 import RaftoralWorkflows
 
 /// Why runs wait, in words, and as a filter. The web UI, the commands and the log all show these.
@@ -124,6 +125,8 @@ struct Explanation {
             default: return "The \(isSwift ? "code" : "workflow task") of \(type) keeps failing\(failure(group.cause))"
             }
         case .stepPaused: return "Step \(name) has used up its attempts, and is paused\(failure(group.cause))"
+        case .stepInDoubt where group.cause == StepPause.unstorableType:
+            return "Step \(name) has acted, and is paused\(failure(group.cause))"
         case .stepInDoubt:
             return "Step \(name) is paused, and its single attempt may have acted\(failure(group.cause))"
         case .stepOverdue:
@@ -187,7 +190,8 @@ struct Explanation {
                     + start
         case .workflowTaskFails: return remedyForCode
         case .stepPaused:
-            return "Fix what the step depends on, and retry it. Or complete it with a result, or fail it."
+            return
+                "Fix what the step depends on, and retry it. Or complete it with a result, or fail it if it has not acted."
         case .stepInDoubt:
             return "Find out whether each has acted. If so, complete it with its result. If not, retry it or fail it."
         case .stepOverdue:
@@ -239,7 +243,7 @@ struct Explanation {
         case Wait.nonDeterminism:
             isSwift
                 ? "Deploy the code with which these runs began, and guard the change with a patch or a new version."
-                : "Deploy the previous code, and guard the change with a patch. To keep the new code, 'raftoral workflow repair --dry-run' says whether a repair is safe."
+                : "Deploy the code with which these runs began, and guard the change with a patch. To keep the new code, 'raftoral workflow repair --dry-run' says whether a repair is safe."
         case Wait.unknownType:
             isSwift
                 ? "Start a node that registers the workflow."

@@ -111,7 +111,9 @@ extension WorkflowCommands {
             let failure = ClientFailure(plan.obstacle)
             if plan.needsRepeats, !repair.allowRepeats {
                 let advice = failure.adding("To accept all of that, add --allow-repeats.")
-                guard isRepair, repair.step.isEmpty, plan.changes.contains(where: { $0.effect == "forgotten" }) else {
+                guard isRepair, repair.step.isEmpty, plan.brokenConditions != ["actsOnce"],
+                    plan.changes.contains(where: { $0.effect == "forgotten" })
+                else {
                     return advice
                 }
                 return advice.adding(

@@ -380,3 +380,18 @@ def test_no_hint_dismisses_what_an_earlier_run_has_charged(order):
     order.fail(order.activity_task())
     order.give_up()
     assert order.plan().advice.action == "settle"
+
+
+@pytest.mark.parametrize("pauses", [False, True])
+def test_the_choice_of_a_point_is_no_consent_where_steps_pause(order, pauses):
+    policy = (PAUSING["retry_policy"] if pauses else {}) | TWICE["retry_policy"]
+    begin(order, step(order, "deposit", retry_policy=policy))
+    order.finish(order.activity_task())
+    assert ("gets a new key" in order.plan(event_id=4).obstacle) == pauses
+    child = other(order, "deliver")
+    order.decide(command("start_child_workflow_execution", parent_close_policy="PARENT_CLOSE_POLICY_REQUEST_CANCEL", **child.start_request()))
+    order.history(having="child_workflow_execution_started")
+    order.decide()
+    point = len(order.kinds())
+    order.terminate()
+    assert ("asked to cancel" in order.plan(event_id=point).obstacle) == pauses

@@ -191,7 +191,7 @@ struct Explanation {
         case .workflowTaskFails: return remedyForCode
         case .stepPaused:
             return
-                "Fix what the step depends on, and retry it. Or complete it with a result, or fail it if it has not acted."
+                "Fix what the step depends on, and retry it. Or complete it with a result, or fail it, unless it has acted or is a compensation."
         case .stepInDoubt:
             return "Find out whether each has acted. If so, complete it with its result. If not, retry it or fail it."
         case .stepOverdue:
@@ -250,8 +250,8 @@ struct Explanation {
                 : "Register the type with the workers of \(queue). If the name is a mistake, terminate these workflows."
         case Wait.timeout: "Look for workflow code that blocks, and check the workers' logs."
         case Self.unfitResult:
-            "Deploy code that accepts the stored result. If an operator has given a wrong one, you can instead reset the workflow "
-                + "to before the step, if that may run again with its key. Give --event the WorkflowTaskCompleted event before it."
+            "Deploy code that accepts the stored result. If an operator has given a wrong one, docs/operating/paused-steps.md "
+                + "says when you can reset the workflow to before the step."
         case Wait.stoppedNode:
             "Find the cause in that node's output. Deploy a fix and use 'raftoral workflow resume ID', or terminate the workflow."
         case Wait.ambiguousCall:

@@ -129,7 +129,7 @@ struct RepairPlanner {
 
     // MARK: - One run
 
-    /// The operator has chosen what runs again, so only the conditions that a preview of the history cannot show need consent.
+    /// Unless steps pause, only the conditions that a preview of the history cannot show need consent.
     private func describe(_ plan: inout RepairPlan, _ run: Execution, _ eventID: Int64) throws {
         if let reason = run.obstacleToReset { throw RepairObstacle("The \(reason).") }
         let whole = try family.withHistory(run)
@@ -150,10 +150,6 @@ struct RepairPlanner {
         }
         try compare(run, steps, point, options, level: 0, &plan)
         (plan.summary, plan.eventID) = (point.summary, eventID)
-        for step in steps.all + steps.paused where step.needsAnswerToRepeat && step.endID >= eventID {
-            plan.doubt(
-                .actsOnce, "The single attempt of \(step.title) may have acted, and would run again.")
-        }
         guard let notice = plan.compensationNotice else { return }
         // The task that has begun an unfinished compensation begins it again.
         let continues = steps.all.filter(point.drops).allSatisfy {

@@ -13,8 +13,7 @@ struct RestartPlanner {
     private func doubt(
         _ condition: SafetyCondition, _ evidence: String, about steps: RunSteps, _ plan: inout RepairPlan
     ) {
-        let pauses = family.search.scope.pausesSteps || steps.all.contains(where: \.choosesPause)
-        plan.doubt(condition, evidence, hasConsent: !pauses)
+        plan.doubt(condition, evidence, hasConsent: !steps.pauses)
     }
 
     /// - Parameter isRestarted: whether the new run would start this child of the old one.
@@ -70,8 +69,10 @@ struct RestartPlanner {
             family.runCount += 1
             let steps = RunSteps(of: try family.withHistory(run), in: family.search.scope)
             first = first ?? steps
-            if let step = (steps.all + steps.paused).first(where: \.needsAnswerToRepeat) {
-                plan.doubt(.actsOnce, "\(title) would run again, and repeat the single attempt of \(step.title).")
+            let acted = (steps.all + steps.paused).filter(\.mayHaveActed)
+            if steps.pauses, let step = acted.first(where: \.needsAnswerToRepeat) ?? acted.first {
+                let subject = step.needsAnswerToRepeat ? "single attempt of \(step.title)" : step.title
+                plan.doubt(.actsOnce, "\(title) would run again, and repeat the \(subject).")
             }
             if steps.isOfFunction, let step = steps.all.first(where: \.isCompensation) {
                 plan.doubt(

@@ -11,6 +11,8 @@ struct RunDifference {
     private(set) var obstacle: RepairObstacle?
     private let point: RepairPoint
     private let options: RepairOptions
+    /// The choice of a point is consent to its risks, as in Temporal, unless the steps of the run pause.
+    private let isChosen: Bool
 
     /// - Parameter plan: has what the repairs of the children change.
     init(
@@ -20,6 +22,7 @@ struct RunDifference {
         self.plan = plan
         self.point = point
         self.options = options
+        isChosen = point.reason == .choice && !steps.pauses
         self.plan.add(warnings: point.warnings)
         let firstFailureID = point.retried.compactMap { steps[$0]?.endID }.min() ?? .max
         // The error with which the code has ended is then the one that began the compensations, so its fix cannot replay them.
@@ -40,7 +43,7 @@ struct RunDifference {
         }
         for step in steps.paused {
             if step.isCompensation, point.reason != .stop { self.plan.add(.compensated, step) }
-            if point.reason == .choice { self.plan.add(.retried, step) } else { retry(step, isResumed: true) }
+            if point.reason == .choice { repeatByReset(step) } else { retry(step, isResumed: true) }
         }
         for timer in steps.timeline.timers { compare(timer, at: milliseconds) }
         compareMessages(steps.timeline, of: run)
@@ -48,12 +51,23 @@ struct RunDifference {
         compareSettings(of: run, steps)
     }
 
-    /// An ordinary reset does what the operator has asked for, and so does the retry of a named step. Their risks are warnings.
+    /// The retry of a named step does what the operator has asked for, so its risks are warnings.
     private mutating func doubt(_ condition: SafetyCondition, _ evidence: String, of step: RunStep? = nil) {
-        plan.doubt(condition, evidence, hasConsent: point.reason == .choice || step.map(options.names) == true)
+        plan.doubt(condition, evidence, hasConsent: isChosen || step.map(options.names) == true)
     }
 
     // MARK: - Steps
+
+    /// The node cannot know that the code of the new run gives the step its former key.
+    private mutating func repeatByReset(_ step: RunStep) {
+        plan.add(.retried, step)
+        guard !isChosen, step.mayHaveActed || step.isUnanswered, !step.isCompensation || step.needsAnswerToRepeat else {
+            return
+        }
+        let key = step.isOfFunction && step.allowsRetries ? " If the code has renamed it, it gets a new key." : ""
+        let subject = step.needsAnswerToRepeat ? "single attempt of \(step.title)" : step.title
+        doubt(.actsOnce, "The \(subject) may have acted, and would run again.\(key)")
+    }
 
     /// The new run does not have the event that began the step.
     private mutating func compare(dropped step: RunStep, isAfterFailure: Bool) {
@@ -63,9 +77,11 @@ struct RunDifference {
             ])
         }
         if step.child != nil, step.inheritsKeys {
-            doubt(.notUndone, "The \(step.title) would keep its keys, so steps that it has undone would count as done.")
+            // For a reset, `RestartPlanner` has looked whether it has undone any.
+            let text = "The \(step.title) would keep its keys, so steps that it has undone would count as done."
+            plan.doubt(.notUndone, text, hasConsent: point.reason == .choice)
         }
-        guard point.reason != .choice else { return plan.add(.retried, step) }
+        guard point.reason != .choice else { return repeatByReset(step) }
         // The code begins the step again, unless a failure that is gone has caused it.
         if point.retried.contains(step.eventID), !isAfterFailure { return retry(step, isResumed: false) }
         plan.add(.forgotten, step)
@@ -115,7 +131,7 @@ struct RunDifference {
             guard step.cancelRequestID >= point.eventID || point.reason == .choice else {
                 return plan.add(.staysFailed, step)
             }
-            if point.reason == .choice { plan.add(.retried, step) } else { retry(step, isResumed: true) }
+            if point.reason == .choice { repeatByReset(step) } else { retry(step, isResumed: true) }
         } else if wasLeft, step.kind == .operation {
             compare(openOperation: step, in: run)
         } else if wasLeft {

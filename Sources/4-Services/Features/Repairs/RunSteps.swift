@@ -67,9 +67,14 @@ struct RunStep {
 
     var title: String { "\(kind.rawValue) \(name.shortened(to: 100))" }
     var hasEnded: Bool { endID != .max }
+    /// A child is judged by its own steps. The step of `ctx.now()` has no effect.
+    var mayHaveActed: Bool {
+        (hasEnded || isInDoubt) && !wasRefused && kind != .child && kind != .cancellation
+            && !(isOfFunction && name == "now")
+    }
     /// Its single attempt may have acted, and only an operator's word runs it again.
     var needsAnswerToRepeat: Bool {
-        !allowsRetries && (isUnanswered || choosesPause && !wasRefused && (hasEnded || isInDoubt))
+        !allowsRetries && (isUnanswered || choosesPause && mayHaveActed)
     }
     /// Durable functions give their steps such ids, from which the idempotency keys follow.
     var isOfFunction: Bool { kind == .activity && key.includes("#") }
@@ -100,6 +105,7 @@ struct RunSteps {
     /// The code has failed the workflow, and has said that a retry would not help.
     private(set) var hasFinalFailure: Bool
     let hasTimedOut: Bool
+    private var isStrict = false
     private let namespaceChoice: OnMaxAttempts?
     /// The last event that marks a repair or a reset.
     private var resetID: Int64 = 0
@@ -140,6 +146,9 @@ struct RunSteps {
         }
     }
 
+    /// Its code or its namespace leaves it to an operator whether a step runs again.
+    var pauses: Bool { isStrict || namespaceChoice == .pause || !paused.isEmpty || all.contains(where: \.choosesPause) }
+
     /// The history says which steps are undone.
     var recordsCompensations: Bool { isOfFunction || (all + paused).contains(where: \.isCompensation) }
 
@@ -174,6 +183,7 @@ struct RunSteps {
     }
 
     private mutating func read(step record: HistoryEvent, key: String, _ id: Int64) {
+        isStrict = record.call.traits.contains(.isStrict)
         add(.step, record.key, key, id)
         end(id, record.failure.isEmpty ? .completed : .failed, id, Temporal.Failure(message: record.failure).encoded())
         change(id) {

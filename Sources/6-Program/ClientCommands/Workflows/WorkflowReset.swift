@@ -111,7 +111,7 @@ extension WorkflowCommands {
             let failure = ClientFailure(plan.obstacle)
             if plan.needsRepeats, !repair.allowRepeats {
                 let advice = failure.adding("To accept all of that, add --allow-repeats.")
-                guard isRepair, repair.step.isEmpty, plan.brokenConditions != ["actsOnce"],
+                guard isRepair, repair.step.isEmpty, plan.brokenConditions.contains("unhandled"),
                     plan.changes.contains(where: { $0.effect == "forgotten" })
                 else {
                     return advice

@@ -223,11 +223,14 @@ extension EngineMachine {
 
 extension WorkflowRun {
     var text: String {
-        """
-        \(id) \(workflowID) \(type) \(version) \(input) \(requestID) \(trace?.description ?? "") \(startedMilliseconds) \
-        \(status) \(owner) \(ownerIncarnation) \(epoch) \(endedMilliseconds) \(endedIndex) \(String(describing: result)) \
-        \(failure) \(stalled) \(byteCount) \(records)
-        """
+        // Release 0.1.0 has not stored it.
+        var records = records
+        for index in records.indices { records[index].begunMilliseconds = nil }
+        return """
+            \(id) \(workflowID) \(type) \(version) \(input) \(requestID) \(trace?.description ?? "") \(startedMilliseconds) \
+            \(status) \(owner) \(ownerIncarnation) \(epoch) \(endedMilliseconds) \(endedIndex) \(String(describing: result)) \
+            \(failure) \(stalled) \(byteCount) \(records)
+            """
     }
 }
 

@@ -73,6 +73,15 @@ final class CallIdentityTests: XCTestCase {
         XCTAssertEqual(ledger.all, [])
     }
 
+    func test_aRemovedStepWithAnIDStallsBeforeAnyLaterOneActs() throws {
+        let ledger = Ledger()
+        let run = try deploying(
+            { try await Self.paying(["x"], as: "extra")($0) + Self.paying(["a", "b"])($0) },
+            then: Self.paying(["a", "b"], ledger))
+        XCTAssertNotEqual(run.stalled, "")
+        XCTAssertEqual(ledger.all, [])
+    }
+
     func test_aRunKeepsItsStrictness() throws {
         let code = Self.paying([nil, nil, nil, nil])
         XCTAssertEqual(try deploying(isStrict: false, code, then: code).status, .completed)

@@ -39,6 +39,12 @@ extension TestCluster {
         execute(.signal(request: .init(workflowExecution: .init(workflowID: "w"), signalName: name, input: input)))
     }
 
+    func update(_ name: String) {
+        let request = Temporal.Request(
+            meta: .init(updateID: name), input: Temporal.Input(name: name, args: Payload.null.list).encoded())
+        execute(.update(request: .init(workflowExecution: .init(workflowID: "w"), request: request)))
+    }
+
     /// What a check before a deployment says. It has a loop and a clock of its own.
     func verdict(on id: RunID, with code: WorkflowRegistry, _ clock: TestClock = TestClock()) throws -> RunReplay
         .Outcome?

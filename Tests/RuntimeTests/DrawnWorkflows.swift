@@ -139,9 +139,10 @@ struct Ending: Hashable {
         case .step(let step):
             let undos: Set<String> = step.undo == .none ? [] : ["undo \(step.number)"]
             let done = Ending(effects: ["do \(step.number)"], undos: undos)
-            // The cancellation may hide the result of a bound step, which is undone all the same.
+            // The cancellation may hide the result of a bound step, which is then undone even if its saga succeeds.
             return Set(
-                [done, Ending(status: .cancelled)] + (step.undo == .bound ? [done.joined(done, .cancelled)] : []))
+                [done, Ending(status: .cancelled)]
+                    + (step.undo == .bound ? [done.joined(Ending(effects: undos), .cancelled)] : []))
         case .failure: return [Ending(status: .failed), Ending(status: .cancelled)]
         case .sleep, .time, .actor, .signal: return [Ending(), Ending(status: .cancelled)]
         case .sequence(let parts): return parts.reduce([Ending()]) { sequence($0, all(of: $1)) }

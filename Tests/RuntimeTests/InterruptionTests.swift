@@ -82,6 +82,48 @@ final class InterruptionTests: XCTestCase {
         }
     }
 
+    func test_aSagaThatSucceedsUndoesALoserWithoutAResult() throws {
+        let ledger = Ledger()
+        let (cluster, id) = try TestCluster.running(
+            Strict { context in
+                try await context.saga { saga in
+                    async let _ = saga.step("book") {
+                        try ledger.attempt("book", $0)
+                    } undo: { _, _ in
+                        ledger.record("undo book")
+                    }
+                    try await context.sleep(for: .seconds(1))
+                    return try await saga.step("fallback") { _ in
+                        2
+                    } undo: { _, _ in
+                        ledger.record("undo fallback")
+                    }
+                }
+            })
+        XCTAssertEqual(try cluster.outcome(id), "completed 2")
+        XCTAssertEqual(ledger.all.filter { $0.hasPrefix("undo") }, ["undo book"])
+    }
+
+    func test_anUpdateIsAnsweredAlthoughItsTaskIsCancelled() throws {
+        for (stepCount, isAccepted) in [(1, true), (2, false)] {
+            let workflow = Strict { context in
+                async let _: Void = context.answer(UpdateDefinition<Int?, Int>("add")) { _ in
+                    for id in 0..<stepCount {
+                        try await context.step("add", id: id) { try await context.pause(for: .seconds(2)) }
+                    }
+                    return 1
+                }
+                try await context.sleep(for: .seconds(1))
+                return 0
+            }
+            let (cluster, id) = try TestCluster.running(workflow, until: 0)
+            cluster.update("add")
+            cluster.run()
+            XCTAssertEqual(
+                try cluster.run(id).records.filter { $0.kind == .answer }.map(\.failure.isEmpty), [isAccepted])
+        }
+    }
+
     func test_theLoopRunsNoCancellationHandlerOfABody() throws {
         let (threads, loopThread, handled) = (TestLoop(), pthread_self(), expectation(description: "the handler"))
         let workflow = Lenient { context in

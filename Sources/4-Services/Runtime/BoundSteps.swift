@@ -10,9 +10,9 @@ public struct BoundStep<Output: Sendable>: Sendable {
 
 /// The compensation of a bound step. Each saga around the step has it, and the first one that fails runs it.
 final class Compensation: Sendable {
-    private let body: Guarded<(@Sendable () async throws -> Void)?>
-
-    init(_ body: @escaping @Sendable () async throws -> Void) { self.body = Guarded(body) }
+    fileprivate let body = Guarded<(@Sendable () async throws -> Void)?>(nil)
+    /// The step was cancelled without a result, so the code takes it for one that has not acted. Used on the loop only.
+    nonisolated(unsafe) fileprivate(set) var isAbandoned = false
 
     func runOnce() async throws { try await body.exchange(nil)?() }
 }
@@ -50,7 +50,8 @@ extension WorkflowSaga {
     /// ```
     ///
     /// When this saga or one around it fails, `undo` runs as the step `undo NAME`, whether this step has succeeded, failed, timed out
-    /// or was cancelled. It never overtakes `body`: a timeout or a cancelled task cancels the body, and the call waits for its end.
+    /// or was cancelled. If it was cancelled without a result, as the loser of a race, `undo` runs even when the saga succeeds.
+    /// It never overtakes `body`: after a timeout or a cancellation, the call waits for the body's end.
     ///
     /// The step and its compensation pause when their attempts are used up, unless their policy or the workflow chooses to fail.
     ///
@@ -95,16 +96,22 @@ extension WorkflowSaga {
         _ undo: @escaping @Sendable (BoundStep<Output>, StepToken) async throws -> Void
     ) async throws -> Output {
         let result = Guarded<Output?>(nil)
-        let output: Output = try await context.step(.step(name, id: id), timeout, retry, executor, body) { [self] key in
-            let undoID = id ?? context.execution.value.placeInBranch
-            register(
-                .bound(
-                    Compensation { [context] in
-                        let step = BoundStep(key: key, result: result.exchange(nil))
-                        let _: Nothing = try await context.step(
-                            .compensation("undo \(name)", id: undoID), timeout, undoRetry ?? Self.undoRetry, executor,
-                            withNullResult { try await undo(step, $0) }, undoneKey: key)
-                    }))
+        let compensation = Compensation()
+        let output: Output
+        do {
+            output = try await context.step(.step(name, id: id), timeout, retry, executor, body) { [self] key in
+                let undoID = id ?? context.execution.value.placeInBranch
+                compensation.body.exchange { [context] in
+                    let step = BoundStep(key: key, result: result.exchange(nil))
+                    let _: Nothing = try await context.step(
+                        .compensation("undo \(name)", id: undoID), timeout, undoRetry ?? Self.undoRetry, executor,
+                        withNullResult { try await undo(step, $0) }, undoneKey: key)
+                }
+                register(.bound(compensation))
+            }
+        } catch let error as CancellationError {
+            compensation.isAbandoned = true
+            throw error
         }
         result.exchange(output)
         return output

@@ -46,7 +46,7 @@ final class RegisteredCompensation: @unchecked Sendable {
     /// Nil unless all are calls of one name with different subjects, or children.
     private static func ids(of neighbours: [Call?]) -> [String]? {
         let ids = neighbours.compactMap { $0?.subject }
-        let names = Set(neighbours.map { $0?.kind == .child || $0?.kind == .childStart ? nil : $0?.name })
+        let names = Set(neighbours.map { $0?.series })
         return Set(ids).count == neighbours.count && names.count == 1 ? ids : nil
     }
 }

@@ -104,20 +104,30 @@ extension WorkflowContext {
         guard isInsideRun else { throw WorkflowMisuse.outsideOfRun }
         let saga = WorkflowSaga(self)
         execution.value.hasSagas = true
-        do { return try await WorkflowSaga.$current.withValue(saga) { try await body(saga) } } catch {
+        let output: Output
+        do { output = try await WorkflowSaga.$current.withValue(saga) { try await body(saga) } } catch {
             let steps = saga.take()
             guard execution.value.isRunning else { throw error }
-            // In a task of its own: this one may be cancelled.
-            let task = execution.value.branches.continuing {
-                Task(executorPreference: run) {
-                    try await WorkflowSaga.$undone.withValue(saga) { try await self.undo(steps, of: saga) }
-                }
-            }
-            let failures = try await task.value
+            let failures = try await undoInOwnTask(steps, of: saga)
             if failures.isEmpty { throw error }
             let inner = error as? CompensationFailed
             throw CompensationFailed(failures: (inner?.failures ?? []) + failures, cause: inner?.cause ?? error)
         }
+        let abandoned = saga.take().filter { if case .bound(let one) = $0 { one.isAbandoned } else { false } }
+        if abandoned.isEmpty { return output }
+        let failures = try await undoInOwnTask(abandoned, of: saga)
+        execution.value.failedCompensations += failures
+        return output
+    }
+
+    /// The task of the saga may be cancelled.
+    private func undoInOwnTask(_ steps: [WorkflowSaga.Undo], of saga: WorkflowSaga) async throws -> [StepFailed] {
+        let task = execution.value.branches.continuing {
+            Task(executorPreference: run) {
+                try await WorkflowSaga.$undone.withValue(saga) { try await self.undo(steps, of: saga) }
+            }
+        }
+        return try await task.value
     }
 
     /// Returns the failures that the saga throws.

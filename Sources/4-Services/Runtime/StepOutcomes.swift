@@ -61,7 +61,7 @@ extension RunExecution {
             let needsRecord = outlastsTask || last != nil
             var outcome = StepOutcome(
                 failure: "its task was cancelled", attempt: last?.attempt ?? 1, wasCancelled: true)
-            if claim.mayHaveBegun || !(needsRecord && Task.isCancelled) {
+            if claim.mayHaveBegun || kind == .answer || !(needsRecord && Task.isCancelled) {
                 do { outcome = try await produce(self, claim) } catch {
                     guard needsRecord, error is CancellationError else { throw error }
                 }

@@ -35,11 +35,14 @@ extension WorkflowContext {
     ) async throws -> Bool {
         let asked = try await message(.update, update.name, durationMilliseconds: durationMilliseconds)
         guard let payload = asked.value else { return false }
-        let input = try await read(asked) { try JSON.decode(Input.self, payload) }
         let answer: Result<Payload, any Error>
         do {
+            let input = try await read(asked) { try JSON.decode(Input.self, payload) }
             answer = .success(try stored(try await body(try input.get()), as: "the answer to \"\(update.name)\""))
-        } catch let error as CancellationError { throw error } catch { answer = .failure(error) }
+        } catch {
+            if error is CancellationError, !execution.value.run.namesCalls { throw error }
+            answer = .failure(error)
+        }
         let outcome = execution.value.outcome(of: answer)
         let call = Call(.answer, HistoryEvent.answerKey(update.name, at: asked.position))
         let record = try await record(of: call) { _, _ in outcome }
@@ -52,6 +55,7 @@ extension WorkflowContext {
             let text = "the update \"\(update.name)\" was refused, the code accepts it"
             throw execution.value.stall(.divergence(at: asked.position, text))
         }
+        if case .failure(let error as CancellationError) = answer { throw error }
         return true
     }
 }
@@ -63,6 +67,8 @@ extension RunExecution {
             StepOutcome(value: value, attempt: 1)
         case .success(let value):
             StepOutcome(failure: tooLarge("answer", value.data.count, limits.payloadByteCountMax), attempt: 1)
+        case .failure(is CancellationError):
+            StepOutcome(failure: "the workflow has cancelled the handler of the update before its end", attempt: 1)
         case .failure(let error):
             StepOutcome(value: typed(error), failure: runtime.bounded(describe(error)), attempt: 1)
         }

@@ -84,6 +84,9 @@ struct Call {
     /// Its id, or the workflow that it is for.
     var subject: String? { kind == .child || kind == .childStart ? name : hasID || kind == .sentSignal ? id : nil }
 
+    /// What the calls of one loop have in common. The name of a child is its id, and a saga loops over all its compensations.
+    var series: UTF8Key { UTF8Key(isCompensation ? "\0" : kind == .child || kind == .childStart ? "" : name) }
+
     var role: Role {
         if subject != nil { return .subject }
         return kind == .timer || traits.contains(.isPublished) ? .loose : .barrier

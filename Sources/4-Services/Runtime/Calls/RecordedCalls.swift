@@ -24,6 +24,9 @@ final class RecordedCalls {
     private var claimers: [UInt32: Branch] = [:]
     private var unclaimedRoles: [Call.Role: Int] = [:]
     private var unclaimedIDs: [UTF8Key: Int] = [:]
+    /// Of subjects, by `Call.series`.
+    private var unclaimedSeries: [UTF8Key: Int] = [:]
+    private var calledSeries: Set<UTF8Key> = []
     /// Behind the highest position of a subject that the code has called.
     private var subjectEnd: UInt32 = 0
     /// The origins of tasks whose first calls have other subjects now.
@@ -66,6 +69,7 @@ final class RecordedCalls {
 
     private func count(_ call: Call, _ change: Int) {
         unclaimedRoles[call.role, default: 0] += change
+        if call.role == .subject { unclaimedSeries[call.series, default: 0] += change }
         if call.hasID { unclaimedIDs[UTF8Key(call.id), default: 0] += change }
     }
 
@@ -93,6 +97,10 @@ final class RecordedCalls {
         }
     }
 
+    func hasOtherSuccessor(than call: Call, of branch: Branch) -> Bool {
+        first(of: byAnchor[branch.anchor]) { $0.call.series != call.series } != nil
+    }
+
     /// Returns nil for a call that is new.
     /// - Parameters:
     ///   - freePosition: the lowest one that has no record, and no call of this execution.
@@ -111,7 +119,10 @@ final class RecordedCalls {
                 isOrderReliable || $0.anchor.position.flatMap { claimers[$0] } === branch ? $0 : nil
             }
         }
-        if call.role == .subject { subjectEnd = max(subjectEnd, (found?.position ?? freePosition) &+ 1) }
+        if call.role == .subject {
+            subjectEnd = max(subjectEnd, (found?.position ?? freePosition) &+ 1)
+            calledSeries.insert(call.series)
+        }
         guard let found else { return nil }
         if isStrict, !found.call.lastsAsLong(as: call), found.isPending || !isPassed(found) {
             throw .divergence(
@@ -232,7 +243,9 @@ final class RecordedCalls {
 
     /// Whether a new call may act although records are left, because they are those of later items of its loop.
     func admits(_ call: Call) -> Bool {
-        guard isReordered, hasUnclaimed(.subject), !hasUnclaimed(.barrier) else { return false }
+        // Records of a name that the code has never called may be those of a step that it no longer has.
+        let hasItemsLeft = calledSeries.contains { unclaimedSeries[$0, default: 0] > 0 }
+        guard isReordered, hasItemsLeft, !hasUnclaimed(.barrier) else { return false }
         // The record of the same subject under another name is that of a renamed step.
         return call.hasID ? unclaimedIDs[UTF8Key(call.id), default: 0] == 0 : call.role != .barrier
     }

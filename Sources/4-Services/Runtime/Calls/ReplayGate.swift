@@ -21,6 +21,8 @@ final class ReplayGate {
     private var held: [UInt32: Held] = [:]
     /// New calls that are at work although records are left.
     private var admitted: Set<UInt32> = []
+    /// Where a task has made another call than before.
+    var divergentAnchors: Set<Anchor> = []
     private var passedOver: Set<UInt32> = []
     /// Runs while a task may be away.
     private var timer: (any ScheduledTimer)?
@@ -136,7 +138,10 @@ final class ReplayGate {
         }
         let mayComeLater = held.isEmpty && !isDelayed && (calls.isReordered || execution.run.isRepaired)
         guard execution.hasWaits, admitted.isEmpty, !mayComeLater else { return false }
-        let patience = execution.calls.isOrderReliable ? Self.headStartMilliseconds : Self.awayMillisecondsMax
+        // The task that has made the missed call is not away if it has made another one.
+        let isReplaced = !missed.call.isCompensation && divergentAnchors.contains(missed.anchor)
+        let patience =
+            execution.calls.isOrderReliable || isReplaced ? Self.headStartMilliseconds : Self.awayMillisecondsMax
         if execution.branches.hasForked, waits(milliseconds: patience) { return false }
         let asked = held.keys.filter { $0 > missed.position }.min() ?? held.keys.min()
         let deed = asked.flatMap { held[$0] }.map { "asks for the \($0.call.title)" }

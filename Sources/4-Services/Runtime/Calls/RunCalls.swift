@@ -57,6 +57,8 @@ final class RunCalls {
             call, by: branch, isStrict: isStrict, freePosition: freePosition, isOrderReliable: isOrderReliable)
         if let gate {
             gate.didAdvance()
+            // The next item of a loop in another order may still be on its way.
+            if gate.calls.hasOtherSuccessor(than: call, of: branch) { gate.divergentAnchors.insert(branch.anchor) }
             isReordered = gate.calls.isReordered
         }
         let position = recorded?.position ?? freePosition

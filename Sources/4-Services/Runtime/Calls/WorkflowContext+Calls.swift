@@ -29,6 +29,8 @@ extension WorkflowContext {
             throw WorkflowMisuse.outsideOfRun
         }
         let execution = execution.value
+        // The caller of an update waits for its answer, whatever has become of the task.
+        if execution.isRunning, call.kind == .answer, execution.run.namesCalls { return execution }
         // A task that comes back from an actor later than it once did may find itself cancelled before a recorded call.
         guard execution.isRunning, !Task.isCancelled && !execution.isCallerCancelled || execution.calls.expects(call)
         else { throw CancellationError() }
@@ -78,7 +80,7 @@ extension WorkflowContext {
         let claim = try execution.begin(call, in: branch)
         defer { execution.endCall(at: claim.position, in: branch) }
         // Its effect may exist, and a saga can only undo what the code has heard of.
-        let outlastsTask = bind != nil || call.kind == .step && claim.marks != nil
+        let outlastsTask = bind != nil || (call.kind == .step || call.kind == .answer) && claim.marks != nil
         try await execution.calls.gate?.pass(claim.position, outlastsTask: outlastsTask)
         bind?(StepKeys(execution.run)[claim.position, number: claim.marks?.keyNumber ?? 0])
         if !execution.isRecorded(claim.position) {

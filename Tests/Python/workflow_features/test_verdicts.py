@@ -395,3 +395,10 @@ def test_the_choice_of_a_point_is_no_consent_where_steps_pause(order, pauses):
     point = len(order.kinds())
     order.terminate()
     assert ("asked to cancel" in order.plan(event_id=point).obstacle) == pauses
+
+
+def test_no_reset_passes_a_paused_compensation_without_consent(order):
+    begin(order, step(order, "undo refund", retry_policy=PAUSING["retry_policy"] | TWICE["retry_policy"]))
+    for _ in range(2):
+        exhaust(order)
+    assert "notUndone" in order.plan(event_id=4).broken_conditions

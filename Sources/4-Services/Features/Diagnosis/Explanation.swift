@@ -191,7 +191,7 @@ struct Explanation {
         case .workflowTaskFails: return remedyForCode
         case .stepPaused:
             return
-                "Fix what the step depends on, and retry it. Or complete it with a result, or fail it, unless it has acted or is a compensation."
+                "Fix what the step depends on, and retry it. Or complete it with a result. Fail it only if it has not acted, and is no compensation."
         case .stepInDoubt:
             return "Find out whether each has acted. If so, complete it with its result. If not, retry it or fail it."
         case .stepOverdue:
@@ -242,8 +242,8 @@ struct Explanation {
         switch group.cause {
         case Wait.nonDeterminism:
             isSwift
-                ? "Deploy the code with which these runs began, and guard the change with a patch or a new version."
-                : "Deploy the code with which these runs began, and guard the change with a patch. To keep the new code, 'raftoral workflow repair --dry-run' says whether a repair is safe."
+                ? "Deploy the code that last advanced these runs, and guard the change with a patch or a new version."
+                : "Deploy the code that last advanced these runs, and guard the change with a patch. To keep the new code, 'raftoral workflow repair --dry-run' says whether a repair is safe."
         case Wait.unknownType:
             isSwift
                 ? "Start a node that registers the workflow."

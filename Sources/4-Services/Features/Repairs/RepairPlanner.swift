@@ -151,11 +151,11 @@ struct RepairPlanner {
         try compare(run, steps, point, options, level: 0, &plan)
         (plan.summary, plan.eventID) = (point.summary, eventID)
         guard let notice = plan.compensationNotice else { return }
-        // The task that has begun an unfinished compensation begins it again.
+        // The task that has begun an unfinished compensation begins it again, unless the code has changed.
         let continues = steps.all.filter(point.drops).allSatisfy {
             $0.isCompensation && $0.taskID <= eventID && $0.outcome != .completed
         }
-        plan.doubt(.notUndone, notice, hasConsent: continues)
+        plan.doubt(.notUndone, notice, hasConsent: continues && !steps.pauses)
     }
 
     /// What holds for a repair and a reset alike.

@@ -61,7 +61,7 @@ struct RunDifference {
     /// The node cannot know that the code of the new run gives the step its former key.
     private mutating func repeatByReset(_ step: RunStep) {
         plan.add(.retried, step)
-        guard !isChosen, step.mayHaveActed || step.isUnanswered, !step.isCompensation || step.needsAnswerToRepeat else {
+        guard !isChosen, step.mayHaveActed || step.isUnanswered else {
             return
         }
         let key = step.isOfFunction && step.allowsRetries ? " If the code has renamed it, it gets a new key." : ""

@@ -52,7 +52,7 @@ extension RepairPlan {
         var way = copy.map { "A new start is not safe either. \($0.doubts)" } ?? "Deploy the former code instead."
         if items(.compensated).contains(where: { $0.outcome == RunStep.Outcome.unfinished.rawValue }) {
             way =
-                "Let the saga finish, by a repair without --step. If its code has changed, deploy the former code instead, and reset an ended run with --to last-task."
+                "Let the saga finish, by a repair without --step. If its code has changed, deploy the former code instead, and for an ended run preview a reset with --to last-task."
         } else if copy?.isSafe == true {
             way = "A new start is safe: 'raftoral workflow start --like ID --id-reuse allow-duplicate-failed-only'."
         }

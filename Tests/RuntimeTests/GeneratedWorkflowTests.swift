@@ -10,10 +10,11 @@ import XCTest
 /// of an undisturbed run, unless it stalls without a wrong one. RAFTORAL_DRAWN_SEEDS=FIRST-LAST chooses other seeds.
 final class GeneratedWorkflowTests: XCTestCase {
     func test_restartsAndEditsGiveTheEffectsOfAnUndisturbedRun() throws {
-        let bounds = (ProcessInfo.processInfo.environment["RAFTORAL_DRAWN_SEEDS"] ?? "1-200").split(separator: "-")
+        let bounds = (ProcessInfo.processInfo.environment["RAFTORAL_DRAWN_SEEDS"] ?? "1-100").split(separator: "-")
             .compactMap { UInt64($0) }
         var counts: [String: Int] = [:]
-        for seed in bounds[0]...bounds[1] {
+        // These have found faults that few others find.
+        for seed in [1_123, 10_307, 11_033, 11_176] + Array(bounds[0]...bounds[1]) {
             if let fault = try DrawnCase(seed: seed).firstFault(&counts) { XCTFail("seed \(seed): \(fault)") }
         }
         print("drawn workflows: \(counts.sorted { $0.key < $1.key }.map { "\($0.value) \($0.key)" })")

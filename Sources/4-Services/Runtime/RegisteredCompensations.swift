@@ -27,7 +27,7 @@ final class RegisteredCompensation: @unchecked Sendable {
             for compensation in namesakes { compensation.id = compensation.place }
             if saga.subjects.count <= 1 {
                 // The saga as a whole may be one item of a loop.
-                for compensation in namesakes { compensation.id = compensation.place ?? saga.subjects.first }
+                for compensation in namesakes { compensation.id = compensation.before?.subject ?? compensation.place }
             } else if namesakes.count > 1 {
                 let ids = ids(of: namesakes.map(\.before)) ?? ids(of: namesakes.map(\.after)) ?? []
                 for (compensation, id) in zip(namesakes, ids) { compensation.id = id }

@@ -137,7 +137,12 @@ final class ReplayGate {
             return true
         }
         let mayComeLater = held.isEmpty && !isDelayed && (calls.isReordered || execution.run.isRepaired)
-        guard execution.hasWaits, admitted.isEmpty, !mayComeLater else { return false }
+        // A loop that sleeps between its items has yet to reach the others.
+        let isLoopAsleep = execution.openWaits.contains { position in
+            execution.run.record(at: position).map { $0.kind == .timer && $0.isPending && calls.admits(Call($0)) }
+                == true
+        }
+        guard execution.hasWaits, admitted.isEmpty, !mayComeLater, !isLoopAsleep else { return false }
         // The task that has made the missed call is not away if it has made another one.
         let isReplaced = !missed.call.isCompensation && divergentAnchors.contains(missed.anchor)
         let patience =

@@ -214,7 +214,9 @@ final class RecordedCalls {
     /// In another order, another item is the last one of its loop, and nobody asks for the wait behind it.
     var firstMissed: Record? {
         if isReordered, !hasUnclaimed(.subject) {
-            while let left = firstUnclaimed(where: { $0.call.role == .loose }), left.position < subjectEnd {
+            while let left = firstUnclaimed(where: { $0.call.role == .loose && !$0.anchor.beginsBranch }),
+                left.position < subjectEnd
+            {
                 remove(left)
             }
         }

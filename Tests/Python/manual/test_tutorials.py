@@ -8,7 +8,8 @@ from manual.tutorial_reader import Reader, matches
 from support.reference_data import REPOSITORY
 
 TUTORIALS = REPOSITORY / "docs/tutorials"
-IN_PYTHON = sorted({page.stem for page in TUTORIALS.glob("*.md")} - {"other-languages"})
+# test_example.py runs the program of the tutorial for Swift.
+IN_PYTHON = sorted({page.stem for page in TUTORIALS.glob("*.md")} - {"other-languages", "swift"})
 
 
 @pytest.mark.parametrize("name", [*IN_PYTHON, pytest.param("../temporal/first-hour", id="temporal", marks=pytest.mark.variant)])

@@ -99,6 +99,8 @@ def test_a_crash_leaves_a_line_and_a_backtrace(processes, monkeypatch, number):
     # As on a machine without the toolchain.
     monkeypatch.setenv("SWIFT_BACKTRACE", "enable=no")
     node = processes.node("--bootstrap", "--in-memory", prefix=("prlimit", "--core=0")).wait_until_running()
+    # Another thread writes the log, and its lines could split the report.
+    wait_for("the lines of the start", lambda: "Temporal SDKs can connect" in node.err.text)
     node.send(number)
     assert node.wait() == -number
     assert re.search(rf"^raftoral \S+ has crashed with {number.name}\..*\n(.*\[0x\w+\]\n){{3}}", node.err.text, re.MULTILINE), node.err.text

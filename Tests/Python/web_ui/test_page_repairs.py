@@ -223,11 +223,27 @@ def test_a_copy_and_a_batch_reset_show_the_verdict_of_the_node(tab, player):
     tab.shows("1 of 1 done")
 
 
+def test_a_late_response_leaves_the_user_where_they_have_gone(tab, player):
+    fail_second_step(player)
+    held = []
+    tab.page.route("**/StartBatchDismissal*", lambda route: held.append(route), times=1)
+    tab.open("overview")
+    tab.begin("Dismiss…", reason="paid by hand")
+    with tab.page.expect_request("**/StartBatchDismissal*"):
+        tab.confirm()
+    tab.open("run", ns=player.namespace, id=player.name)
+    held[0].continue_()
+    tab.shows("The batch job has started", within=tab.page.locator("#toast"))
+    assert tab.page.evaluate("location.hash").startswith("#/run?")
+    tab.shows("Dismissed: paid by hand")
+
+
 @pytest.mark.parametrize(("view", "by"), [("run", "button"), ("overview", "button"), pytest.param("overview", "command", marks=pytest.mark.variant)])
 def test_a_failure_is_dismissed(tab, player, view, by):
     fail_second_step(player)
     tab.open(view, **({"ns": player.namespace, "id": player.name} if view == "run" else {}))
     tab.begin("Dismiss…", reason="paid by hand")
     tab.confirm(by)
+    expect(tab.dialog).to_be_hidden()
     tab.open("run", ns=player.namespace, id=player.name)
     tab.shows("Dismissed: paid by hand")

@@ -1,6 +1,6 @@
 // What the dialogs of resets and batch jobs share: a preview that the server computes, and the way to the started job.
 import { asCallError, call } from "./api.js";
-import { drawDialog } from "./dialog.js";
+import { drawDialog, showOutcome } from "./dialog.js";
 import { h } from "./dom.js";
 import { button } from "./parts.js";
 import { href, shared } from "./visit.js";
@@ -48,6 +48,6 @@ export const scope = (runs, namespace) => h("p", h("strong", `This acts on ${run
 
 /** @param {string} job @param {string} ns */
 export function openJob(job, ns) {
-  location.hash = href("batches", { job, ns });
+  showOutcome(href("batches", { job, ns }));
   return "The batch job has started.";
 }

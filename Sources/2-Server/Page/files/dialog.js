@@ -10,9 +10,18 @@ const dialog = /** @type {HTMLDialogElement} */ (find("dialog"));
 /** @type {(() => Child) | undefined} */
 let content;
 let toastTimer = 0;
+let submittedFrom = "";
 
 export const drawDialog = () => render(dialog, dialog.open && content?.());
 export const closeDialog = () => dialog.close();
+
+/**
+ * Shows what an action has made, unless the user has gone elsewhere before its response came.
+ * @param {string} hash
+ */
+export function showOutcome(hash) {
+  if (location.hash === submittedFrom) location.hash = hash;
+}
 
 /** @param {() => Child} view */
 export function showDialog(view) {
@@ -135,6 +144,7 @@ export function openAction(action) {
   async function submit() {
     if (isBusy || isDone()) return;
     [isBusy, problem, answer] = [true, "", undefined];
+    submittedFrom = location.hash;
     drawDialog();
     try {
       const outcome = await action.perform({ ...values }, requestId);

@@ -2,7 +2,7 @@
 import { identity, REASON, runCommand, shortId } from "./actions.js";
 import { asCallError, call } from "./api.js";
 import { Lookup, openJob, scope, selectRuns, within } from "./batch-dialog.js";
-import { closeDialog, command, openAction, send, showDialog } from "./dialog.js";
+import { closeDialog, command, openAction, send, showDialog, showOutcome } from "./dialog.js";
 import { find, h } from "./dom.js";
 import { clip, count, int, plural } from "./format.js";
 import { button, facts, id, muted } from "./parts.js";
@@ -123,7 +123,7 @@ function openReset(subject, target, proposal, chosen) {
       const { runId } = point === "repair"
         ? await send("RepairRun", { ...target, ...options(values), confirmed: shown, reason, identity, requestId })
         : await send("ResetWorkflowExecution", { workflowExecution: run, workflowTaskFinishEventId: point, reason, identity, requestId });
-      location.hash = runHref({ ...run, runId, namespace: target.namespace });
+      showOutcome(runHref({ ...run, runId, namespace: target.namespace }));
       return "The workflow was reset. This is its new run.";
     },
   });

@@ -1,6 +1,6 @@
 // Creating, editing and backfilling a schedule.
 import { asCallError, call } from "./api.js";
-import { command, drawDialog, NoCommand, openAction, send } from "./dialog.js";
+import { command, drawDialog, NoCommand, openAction, send, showOutcome } from "./dialog.js";
 import { h } from "./dom.js";
 import { CHECK, DURATION, Form, labelsOf, lines, number, optionsOf, policy, TEXT, TIME } from "./form.js";
 import { clip, now, plural } from "./format.js";
@@ -114,7 +114,7 @@ export function createSchedule() {
       workflowOf(schedule).workflowId ||= values.id;
       dropEmptyRetries(workflowOf(schedule));
       await send("CreateSchedule", { scheduleId: values.id, schedule, requestId }).catch(nameField(schedule));
-      location.hash = href("schedules", { id: values.id });
+      showOutcome(href("schedules", { id: values.id }));
       return "The schedule is created.";
     },
   });

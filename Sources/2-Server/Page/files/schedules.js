@@ -1,6 +1,6 @@
 // The schedules, and one of them.
 import { REASON } from "./actions.js";
-import { actionButton, command, openAction, send } from "./dialog.js";
+import { actionButton, command, openAction, send, showOutcome } from "./dialog.js";
 import { h } from "./dom.js";
 import { durationText } from "./form.js";
 import { clip, count, int, quote } from "./format.js";
@@ -29,7 +29,7 @@ const scheduleButton = (verb, scheduleId) => actionButton(verb, () => openAction
   async perform({ reason }, requestId) {
     if (verb === "Delete") {
       await send("DeleteSchedule", { scheduleId });
-      location.hash = href("schedules");
+      showOutcome(href("schedules"));
     } else {
       const note = reason || `${verb}d in the web UI`;
       const patch = verb === "Trigger" ? { triggerImmediately: {} } : verb === "Pause" ? { pause: note } : { unpause: note };

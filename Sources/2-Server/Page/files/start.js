@@ -2,7 +2,7 @@
 import { identity } from "./actions.js";
 import { asCallError, call, randomId } from "./api.js";
 import { Lookup } from "./batch-dialog.js";
-import { command, NoCommand, openAction, send } from "./dialog.js";
+import { command, NoCommand, openAction, send, showOutcome } from "./dialog.js";
 import { DURATION, Form, labelsOf, optionsOf, policy, TEXT } from "./form.js";
 import { clip, span } from "./format.js";
 import { REPEATS, warnings } from "./reset.js";
@@ -90,7 +90,7 @@ function open(heading, original, source) {
       if (source && verdict(values).answer?.shouldDismiss) {
         await send("DismissFailure", { workflowId, runUuid: run, reason: `started again as ${clip(request.workflowId ?? "", 200)}` });
       }
-      location.hash = runHref({ workflowId: request.workflowId, runId });
+      showOutcome(runHref({ workflowId: request.workflowId, runId }));
       return started || values["id-conflict"] !== "use-existing" ? "The workflow has started." : "This workflow was already running.";
     },
   });

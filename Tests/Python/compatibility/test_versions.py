@@ -106,12 +106,12 @@ class Cluster:
             lambda: self.load.failures or (len(self.load.acknowledged) > begin + 10 and self.load.put_count > puts + 10))
         assert not self.load.failures, self.load.failures
 
-    def check(self):
+    def check(self, is_restored=False):
         self.load.stop()
         assert not self.load.failures, self.load.failures
         addresses = [node.address for node in self.nodes]
         check_results(self.load.acknowledged, addresses, self.chance)
-        check_values(self.load, addresses, self.chance)
+        check_values(self.load, addresses, self.chance, is_restored)
         check_digests(self.nodes)
 
 
@@ -351,7 +351,7 @@ def test_a_backup_of_the_previous_version_is_restored(processes, previous):
         "restore", "--from", "old.sqlite", "--data-dir", "restored", "--address", node.address)
     assert code == 0, out + err
     cluster.nodes = [processes.node("--data-dir", "restored", port=node.port).wait_until_running()]
-    cluster.check()
+    cluster.check(is_restored=True)
 
 
 # MARK: Migration of the state store

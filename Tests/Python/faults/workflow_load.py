@@ -124,7 +124,7 @@ def check_results(acknowledged, addresses, chance):
         client.close()
 
 
-def check_values(load, addresses, chance):
+def check_values(load, addresses, chance, is_restored=False):
     client = Client(addresses, chance)
     try:
         for key, value in load.values.items():
@@ -133,6 +133,7 @@ def check_values(load, addresses, chance):
         # Every put takes the next revision of the cluster: each has been carried out, once.
         assert load.revisions == set(range(1, load.put_count + 1))
         last = client.ask("Put", pb.PutRequest(key="last", value=b"", request_id="last"), timeout=10, patience=900)
-        assert last.revision == load.put_count + 1
+        # A restored cluster skips the revisions that lost writes may have had.
+        assert last.revision > load.put_count if is_restored else last.revision == load.put_count + 1
     finally:
         client.close()

@@ -100,7 +100,9 @@ final class PlanTests: XCTestCase {
             2 2000 unpause a
             3 3000 repeat 2 0
             """
-        XCTAssertNil(try run(plan, seed: 1).violation)
+        let outcome = try run(plan, seed: 1)
+        XCTAssertNil(outcome.violation)
+        XCTAssertEqual(outcome.examined?.methods.contains { $0.hasSuffix("UnpauseWorkflowExecution") }, true)
     }
 
     func testAnUpdateThatNamesItsRunFollowsAReset() throws {

@@ -1,4 +1,5 @@
 import Glibc
+import Synchronization
 
 /// Last words: a text for standard error if the thread traps between `begin` and `end`. Optimized code traps without a word.
 package final class TrapNote {
@@ -7,8 +8,9 @@ package final class TrapNote {
     private static let signals = [SIGILL, SIGTRAP, SIGABRT, SIGSEGV, SIGBUS, SIGFPE]
     private static let signalStackByteCount = 256 << 10
 
-    // Set once, before any code runs that it could blame.
+    // Set once, before `hasWitness`. A signal handler cannot take a lock.
     nonisolated(unsafe) private static var witness: (@Sendable () -> Void)?
+    private static let hasWitness = Atomic(false)
 
     private static let key: pthread_key_t = {
         var key = pthread_key_t()
@@ -40,6 +42,7 @@ package final class TrapNote {
     /// Has `body` run in the signal handler of each thread that traps outside of any note. Call it once.
     package static func install(witness body: @escaping @Sendable () -> Void) {
         witness = body
+        hasWitness.store(true, ordering: .releasing)
         _ = (key, formerActions)
     }
 
@@ -60,7 +63,7 @@ package final class TrapNote {
         // Before the former actions return: with them, the trap of a second thread would end the process at once.
         if pthread_getspecific(key) == nil, isFault || info?.pointee.si_code == Int32(SI_TKILL) {
             alarm(5)
-            witness?()
+            if hasWitness.load(ordering: .acquiring) { witness?() }
             alarm(0)
         }
         for (signal, var former) in zip(signals, formerActions) { sigaction(signal, &former, nil) }

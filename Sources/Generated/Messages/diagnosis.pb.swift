@@ -1114,7 +1114,7 @@ public struct RepairPlan: WireMessage {
     public var advice: Optional<Advice>
     /// Why the node does not advise a repair that needs no consent; at most 1.
     public var cautions: [String]
-    /// That an operator has failed although they may have acted; at most 10.
+    /// That may have acted: an operator has failed them, or they precede a continue-as-new; at most 10.
     public var givenUpSteps: [String]
 
     public init(workflowID: String = "", runID: String = "", obstacle: String = "", summary: String = "", eventID: Int64 = 0, faultEventID: Int64 = 0, repeatedSteps: [RepeatedStep] = [], keptStepCount: UInt64 = 0, warnings: [String] = [], needsRepeats: Bool = false, changes: [RepairChange] = [], risks: [String] = [], brokenConditions: [String] = [], isAccidental: Bool = false, advice: Advice? = nil, cautions: [String] = [], givenUpSteps: [String] = []) {

@@ -752,7 +752,7 @@ struct  Raftoral__RepairPlan
   size_t n_cautions;
   char **cautions;
   /*
-   * that an operator has failed although they may have acted; at most 10
+   * that may have acted: an operator has failed them, or they precede a continue-as-new; at most 10
    */
   size_t n_given_up_steps;
   char **given_up_steps;

@@ -7,6 +7,12 @@ package struct CallTraits: OptionSet, Hashable, Sendable {
 
     package init(rawValue: UInt32) { self.rawValue = rawValue }
 
+    // Other modules do not specialize the default implementations of `OptionSet`, and each step calls these.
+    package init(arrayLiteral traits: Self...) { rawValue = traits.reduce(0) { $0 | $1.rawValue } }
+    package func contains(_ other: Self) -> Bool { rawValue & other.rawValue == other.rawValue }
+    package func union(_ other: Self) -> Self { Self(rawValue: rawValue | other.rawValue) }
+    package mutating func formUnion(_ other: Self) { self = union(other) }
+
     /// The code has given the call an id, which may be empty.
     package static var hasID: Self { Self(rawValue: 1 << 0) }
     package static var isCompensation: Self { Self(rawValue: 1 << 1) }

@@ -280,10 +280,12 @@ final class RunExecution {
     func recordEvent(at position: UInt32) {
         if !withdrawalWaits.isEmpty { wakeWithdrawals() }
         if position == unrecordedMarker { return didRecordMarker() }
-        if case .change = waits[WaitID(position)] { return wake(WaitID(position)) }
-        guard let index = run.completingIndex(at: position),
-            waits.index(forKey: WaitID(position)) != nil || messageWaits.abandoned.contains(position)
-        else { return }
+        switch waits[WaitID(position)] {
+        case .change: return wake(WaitID(position))
+        case .record: break
+        case nil: if !messageWaits.abandoned.contains(position) { return }
+        }
+        guard let index = run.completingIndex(at: position) else { return }
         if deliveries.insert(Delivery(index: index, position: position)) {
             executor.scheduler.wake(executor)
         }

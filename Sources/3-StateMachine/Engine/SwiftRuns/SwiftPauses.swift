@@ -35,7 +35,7 @@ extension SwiftPart {
     func followPauses() { for pause in pauses { run.function?.pauses[pause.position] = pause.view } }
 
     func forgetPause(at position: UInt32) {
-        guard run.function?.pauses.removeValue(forKey: position) != nil else { return }
+        guard !run.state.swiftPauses.isEmpty, run.function?.pauses.removeValue(forKey: position) != nil else { return }
         run.state.swiftPauses.removeAll { $0.position == position }
     }
 

@@ -10,13 +10,16 @@ struct CallNames {
         var occurrence: UInt32 = 0
     }
 
+    /// A number that is a hash already.
+    private struct Hash: NumericIdentifier { let rawValue: UInt64 }
+
     /// By the hash of the kind and the name.
-    private var uses: [UInt64: Use] = [:]
+    private var uses = [Hash: Use](minimumCapacity: 12)
     private var calledIDs: Set<Call.Label> = []
-    private var keyNumbers: Set<UInt64> = []
+    private var keyNumbers = Set<Hash>(minimumCapacity: 12)
 
     mutating func add(recorded call: Call, keyNumber: UInt64) {
-        if keyNumber != 0 { keyNumbers.insert(keyNumber) }
+        if keyNumber != 0 { keyNumbers.insert(Hash(rawValue: keyNumber)) }
         if call.kind == .step || call.kind == .activity { uses[Self.hash(of: call)] = Use(hasIDs: call.hasID) }
     }
 
@@ -45,21 +48,21 @@ struct CallNames {
     mutating func takeKeyNumber(for call: Call) -> UInt64 {
         let id = call.hasID ? call.id : nil
         let first = StepKeys.number(name: call.name, id: id, occurrence: 0)
-        if keyNumbers.insert(first).inserted { return first }
+        if keyNumbers.insert(Hash(rawValue: first)).inserted { return first }
         var occurrence = id == nil ? uses[Self.hash(of: call)]?.occurrence ?? 0 : 0
         while true {
             occurrence += 1
             let number = StepKeys.number(name: call.name, id: id, occurrence: occurrence)
-            guard keyNumbers.insert(number).inserted else { continue }
+            guard keyNumbers.insert(Hash(rawValue: number)).inserted else { continue }
             if id == nil { uses[Self.hash(of: call), default: Use(hasIDs: false)].occurrence = occurrence }
             return number
         }
     }
 
-    private static func hash(of call: Call) -> UInt64 {
+    private static func hash(of call: Call) -> Hash {
         var hash = StableHash()
         hash.add(call.name)
         hash.add(UInt64(call.kind.rawValue) + (call.isCompensation ? 512 : 256))
-        return hash.value
+        return Hash(rawValue: hash.value)
     }
 }

@@ -82,8 +82,11 @@ final class RunCalls {
 
     /// What each record says of its run.
     var traits: CallTraits {
-        CallTraits(isStrict ? [.isStrict] : []).union(isOrderReliable ? [] : .followsActor).union(
-            isReordered ? .isReordered : [])
+        var traits = CallTraits(rawValue: 0)
+        if isStrict { traits.formUnion(.isStrict) }
+        if !isOrderReliable { traits.formUnion(.followsActor) }
+        if isReordered { traits.formUnion(.isReordered) }
+        return traits
     }
 
     private func skipRecordedPositions() {

@@ -6710,7 +6710,7 @@ const ProtobufCMessageDescriptor raftoral__engine__task_token__descriptor =
   (ProtobufCMessageInit) raftoral__engine__task_token__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descriptors[10] =
 {
   {
     "queue",
@@ -6820,6 +6820,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "sdk_format",
+    560,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__TaskOffer, sdk_format),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__task_offer__field_indices_by_name[] = {
   7,   /* field[7] = attempt */
@@ -6830,13 +6842,15 @@ static const unsigned raftoral__engine__task_offer__field_indices_by_name[] = {
   4,   /* field[4] = request_id */
   5,   /* field[5] = run */
   6,   /* field[6] = scheduled_event_id */
+  9,   /* field[9] = sdk_format */
   8,   /* field[8] = version */
 };
-static const ProtobufCIntRange raftoral__engine__task_offer__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__task_offer__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 60, 8 },
-  { 0, 9 }
+  { 560, 9 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor =
 {
@@ -6846,10 +6860,10 @@ const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor =
   "Raftoral__Engine__TaskOffer",
   "raftoral.engine",
   sizeof(Raftoral__Engine__TaskOffer),
-  9,
+  10,
   raftoral__engine__task_offer__field_descriptors,
   raftoral__engine__task_offer__field_indices_by_name,
-  2,  raftoral__engine__task_offer__number_ranges,
+  3,  raftoral__engine__task_offer__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__task_offer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -13051,7 +13065,7 @@ const ProtobufCMessageDescriptor raftoral__engine__unpause_execution__descriptor
   (ProtobufCMessageInit) raftoral__engine__unpause_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__start_task__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__start_task__field_descriptors[8] =
 {
   {
     "run",
@@ -13137,6 +13151,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__start_task__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "sdk_format",
+    560,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartTask, sdk_format),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__start_task__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -13145,13 +13171,15 @@ static const unsigned raftoral__engine__start_task__field_indices_by_name[] = {
   4,   /* field[4] = request_id */
   0,   /* field[0] = run */
   1,   /* field[1] = scheduled_event_id */
+  7,   /* field[7] = sdk_format */
   6,   /* field[6] = version */
 };
-static const ProtobufCIntRange raftoral__engine__start_task__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__start_task__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 60, 6 },
-  { 0, 7 }
+  { 560, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__start_task__descriptor =
 {
@@ -13161,10 +13189,10 @@ const ProtobufCMessageDescriptor raftoral__engine__start_task__descriptor =
   "Raftoral__Engine__StartTask",
   "raftoral.engine",
   sizeof(Raftoral__Engine__StartTask),
-  7,
+  8,
   raftoral__engine__start_task__field_descriptors,
   raftoral__engine__start_task__field_indices_by_name,
-  2,  raftoral__engine__start_task__number_ranges,
+  3,  raftoral__engine__start_task__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__start_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -13423,7 +13451,7 @@ const ProtobufCMessageDescriptor raftoral__engine__fail_workflow_task__descripto
   (ProtobufCMessageInit) raftoral__engine__fail_workflow_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__start_activity__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__start_activity__field_descriptors[8] =
 {
   {
     "run",
@@ -13509,6 +13537,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__start_activity__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "sdk_format",
+    560,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartActivity, sdk_format),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__start_activity__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -13516,14 +13556,16 @@ static const unsigned raftoral__engine__start_activity__field_indices_by_name[] 
   4,   /* field[4] = request_id */
   0,   /* field[0] = run */
   1,   /* field[1] = scheduled_event_id */
+  7,   /* field[7] = sdk_format */
   5,   /* field[5] = task_queue */
   6,   /* field[6] = version */
 };
-static const ProtobufCIntRange raftoral__engine__start_activity__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__start_activity__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 60, 6 },
-  { 0, 7 }
+  { 560, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__start_activity__descriptor =
 {
@@ -13533,10 +13575,10 @@ const ProtobufCMessageDescriptor raftoral__engine__start_activity__descriptor =
   "Raftoral__Engine__StartActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__StartActivity),
-  7,
+  8,
   raftoral__engine__start_activity__field_descriptors,
   raftoral__engine__start_activity__field_indices_by_name,
-  2,  raftoral__engine__start_activity__number_ranges,
+  3,  raftoral__engine__start_activity__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__start_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -14026,7 +14068,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[78] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[80] =
 {
   {
     "run_id",
@@ -14964,6 +15006,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "sdk_format",
+    560,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, sdk_format),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "wait_marker_event_id",
+    561,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, wait_marker_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -15027,6 +15093,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   41,   /* field[41] = reset_run_id */
   21,   /* field[21] = root */
   0,   /* field[0] = run_id */
+  78,   /* field[78] = sdk_format */
   32,   /* field[32] = signal_milliseconds */
   13,   /* field[13] = signal_request_ids */
   44,   /* field[44] = slot */
@@ -15043,9 +15110,10 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   72,   /* field[72] = turns */
   24,   /* field[24] = updates */
   51,   /* field[51] = versioning */
+  79,   /* field[79] = wait_marker_event_id */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[18 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[19 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -15065,7 +15133,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 500, 73 },
   { 520, 74 },
   { 540, 76 },
-  { 0, 78 }
+  { 560, 78 },
+  { 0, 80 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -15075,10 +15144,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  78,
+  80,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  18,  raftoral__engine__execution_state__number_ranges,
+  19,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -17350,7 +17419,7 @@ const ProtobufCMessageDescriptor raftoral__engine__workflow_update__descriptor =
   (ProtobufCMessageInit) raftoral__engine__workflow_update__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_workflow_task__field_descriptors[17] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_workflow_task__field_descriptors[19] =
 {
   {
     "scheduled_event_id",
@@ -17556,9 +17625,35 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_workflow_task__f
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "deferral_count",
+    560,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingWorkflowTask, deferral_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deferred_milliseconds",
+    561,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingWorkflowTask, deferred_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_workflow_task__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
+  17,   /* field[17] = deferral_count */
+  18,   /* field[18] = deferred_milliseconds */
   15,   /* field[15] = delivered_update_ids */
   16,   /* field[16] = extended_milliseconds */
   10,   /* field[10] = history_byte_count */
@@ -17576,11 +17671,12 @@ static const unsigned raftoral__engine__pending_workflow_task__field_indices_by_
   13,   /* field[13] = token_check */
   1,   /* field[1] = transient */
 };
-static const ProtobufCIntRange raftoral__engine__pending_workflow_task__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_workflow_task__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 160, 14 },
-  { 0, 17 }
+  { 560, 17 },
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descriptor =
 {
@@ -17590,14 +17686,14 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descri
   "Raftoral__Engine__PendingWorkflowTask",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingWorkflowTask),
-  17,
+  19,
   raftoral__engine__pending_workflow_task__field_descriptors,
   raftoral__engine__pending_workflow_task__field_indices_by_name,
-  2,  raftoral__engine__pending_workflow_task__number_ranges,
+  3,  raftoral__engine__pending_workflow_task__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_workflow_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[31] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[32] =
 {
   {
     "scheduled_event_id",
@@ -17971,6 +18067,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "deferral_count",
+    560,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, deferral_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_activity__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -17979,6 +18087,7 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   13,   /* field[13] = cancel_requested_event_id */
   17,   /* field[17] = clears_heartbeat */
   23,   /* field[23] = control_fingerprints */
+  31,   /* field[31] = deferral_count */
   14,   /* field[14] = ended_milliseconds */
   26,   /* field[26] = former_attempt_count */
   24,   /* field[24] = has_changed_options */
@@ -18005,7 +18114,7 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   22,   /* field[22] = version */
   29,   /* field[29] = waits_on_timeout */
 };
-static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[6 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[7 + 1] =
 {
   { 1, 0 },
   { 95, 21 },
@@ -18013,7 +18122,8 @@ static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges
   { 400, 24 },
   { 403, 25 },
   { 500, 26 },
-  { 0, 31 }
+  { 560, 31 },
+  { 0, 32 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor =
 {
@@ -18023,10 +18133,10 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor 
   "Raftoral__Engine__PendingActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingActivity),
-  31,
+  32,
   raftoral__engine__pending_activity__field_descriptors,
   raftoral__engine__pending_activity__field_indices_by_name,
-  6,  raftoral__engine__pending_activity__number_ranges,
+  7,  raftoral__engine__pending_activity__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -687,8 +687,10 @@ public struct TaskOffer: ComparedByEncoding {
     public var attempt: Int32
     /// Of the worker; empty: it has none.
     public var version: String
+    /// From protocol level 10 on: the newest one that the worker reads.
+    public var sdkFormat: UInt32
 
-    public init(queue: String = "", isForActivities: Bool = false, isFromStickyQueue: Bool = false, identity: String = "", requestID: String = "", run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, version: String = "") {
+    public init(queue: String = "", isForActivities: Bool = false, isFromStickyQueue: Bool = false, identity: String = "", requestID: String = "", run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, version: String = "", sdkFormat: UInt32 = 0) {
         self.queue = queue
         self.isForActivities = isForActivities
         self.isFromStickyQueue = isFromStickyQueue
@@ -698,6 +700,7 @@ public struct TaskOffer: ComparedByEncoding {
         self.scheduledEventID = scheduledEventID
         self.attempt = attempt
         self.version = version
+        self.sdkFormat = sdkFormat
     }
 }
 
@@ -724,11 +727,13 @@ extension TaskOffer: ProtobufMessage {
             run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.TaskOffer.run"),
             scheduledEventID: raw.pointee.scheduled_event_id,
             attempt: raw.pointee.attempt,
-            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.TaskOffer.version"))
+            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.TaskOffer.version"),
+            sdkFormat: raw.pointee.sdk_format)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.sdkFormat != 0 { writer.varint(560, UInt64(truncatingIfNeeded: self.sdkFormat)) }
         if !self.version.isEmpty { writer.text(60, self.version) }
         if self.attempt != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.attempt)) }
         if self.scheduledEventID != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
@@ -4003,8 +4008,10 @@ extension ExecutionCommand {
         public var isFromStickyQueue: Bool
         /// Of the worker; empty: it has none.
         public var version: String
+        /// From protocol level 10 on: the newest one that the worker reads.
+        public var sdkFormat: UInt32
 
-        public init(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, identity: String = "", requestID: String = "", isFromStickyQueue: Bool = false, version: String = "") {
+        public init(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, identity: String = "", requestID: String = "", isFromStickyQueue: Bool = false, version: String = "", sdkFormat: UInt32 = 0) {
             self.run = run
             self.scheduledEventID = scheduledEventID
             self.attempt = attempt
@@ -4012,6 +4019,7 @@ extension ExecutionCommand {
             self.requestID = requestID
             self.isFromStickyQueue = isFromStickyQueue
             self.version = version
+            self.sdkFormat = sdkFormat
         }
     }
 }
@@ -4028,11 +4036,13 @@ extension ExecutionCommand.StartWorkflowTask: ProtobufMapped {
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.StartTask.identity"),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.StartTask.request_id"),
             isFromStickyQueue: raw.pointee.from_sticky_queue != 0,
-            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.StartTask.version"))
+            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.StartTask.version"),
+            sdkFormat: raw.pointee.sdk_format)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.sdkFormat != 0 { writer.varint(560, UInt64(truncatingIfNeeded: self.sdkFormat)) }
         if !self.version.isEmpty { writer.text(60, self.version) }
         if self.isFromStickyQueue { writer.varint(6, self.isFromStickyQueue ? 1 : 0) }
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
@@ -4211,8 +4221,10 @@ extension ExecutionCommand {
         public var taskQueue: String
         /// Of the worker; empty: it has none.
         public var version: String
+        /// From protocol level 10 on: the newest one that the worker reads.
+        public var sdkFormat: UInt32
 
-        public init(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, identity: String = "", requestID: String = "", taskQueue: String = "", version: String = "") {
+        public init(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, identity: String = "", requestID: String = "", taskQueue: String = "", version: String = "", sdkFormat: UInt32 = 0) {
             self.run = run
             self.scheduledEventID = scheduledEventID
             self.attempt = attempt
@@ -4220,6 +4232,7 @@ extension ExecutionCommand {
             self.requestID = requestID
             self.taskQueue = taskQueue
             self.version = version
+            self.sdkFormat = sdkFormat
         }
     }
 }
@@ -4236,11 +4249,13 @@ extension ExecutionCommand.StartActivity: ProtobufMapped {
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.StartActivity.identity"),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.StartActivity.request_id"),
             taskQueue: try FieldReader.text(raw.pointee.task_queue, "raftoral.engine.StartActivity.task_queue"),
-            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.StartActivity.version"))
+            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.StartActivity.version"),
+            sdkFormat: raw.pointee.sdk_format)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.sdkFormat != 0 { writer.varint(560, UInt64(truncatingIfNeeded: self.sdkFormat)) }
         if !self.version.isEmpty { writer.text(60, self.version) }
         if !self.taskQueue.isEmpty { writer.text(6, self.taskQueue) }
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
@@ -4643,6 +4658,10 @@ public struct ExecutionState: ComparedByEncoding {
     public var swiftPauses: [SwiftPause]
     /// Likewise.
     public var openSwiftSteps: [OpenSwiftStep]
+    /// Likewise: only workers that read this format of our SDKs get its tasks.
+    public var sdkFormat: UInt32
+    /// Likewise: the last marker that names the awaited signals.
+    public var waitMarkerEventID: Int64
     /// The last completions from other groups that its chain has taken.
     public var takenDeliveries: [Int64]
     public var standalone: Optional<Standalone>
@@ -4668,7 +4687,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], sdkFormat: UInt32 = 0, waitMarkerEventID: Int64 = 0, takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -4734,6 +4753,8 @@ public struct ExecutionState: ComparedByEncoding {
         self.isCancelledAfterEnd = isCancelledAfterEnd
         self.swiftPauses = swiftPauses
         self.openSwiftSteps = openSwiftSteps
+        self.sdkFormat = sdkFormat
+        self.waitMarkerEventID = waitMarkerEventID
         self.takenDeliveries = takenDeliveries
         self.standalone = standalone
         self.failedActivities = failedActivities
@@ -4848,6 +4869,8 @@ extension ExecutionState: ProtobufMessage {
             isCancelledAfterEnd: raw.pointee.is_cancelled_after_end != 0,
             swiftPauses: try FieldReader.list(raw.pointee.n_swift_pauses, raw.pointee.swift_pauses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.swift_pauses") },
             openSwiftSteps: try FieldReader.list(raw.pointee.n_open_swift_steps, raw.pointee.open_swift_steps) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.open_swift_steps") },
+            sdkFormat: raw.pointee.sdk_format,
+            waitMarkerEventID: raw.pointee.wait_marker_event_id,
             takenDeliveries: FieldReader.numbers(raw.pointee.n_taken_deliveries, raw.pointee.taken_deliveries),
             standalone: try Standalone.load(raw),
             failedActivities: try FieldReader.list(raw.pointee.n_failed_activities, raw.pointee.failed_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.failed_activities") },
@@ -4864,6 +4887,8 @@ extension ExecutionState: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.waitMarkerEventID != 0 { writer.varint(561, UInt64(truncatingIfNeeded: self.waitMarkerEventID)) }
+        if self.sdkFormat != 0 { writer.varint(560, UInt64(truncatingIfNeeded: self.sdkFormat)) }
         for element in self.openSwiftSteps.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(541, since: mark) } }
         for element in self.swiftPauses.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(540, since: mark) } }
         if self.isCancelledAfterEnd { writer.varint(521, self.isCancelledAfterEnd ? 1 : 0) }
@@ -6387,7 +6412,9 @@ public struct PendingWorkflowTask: ComparedByEncoding {
         @usableFromInline var reasonsToContinue: [Temporal.SuggestContinueAsNewReason]
         @usableFromInline var deliveredUpdateIDs: [String]
         @usableFromInline var extendedMilliseconds: Int64
-        init(scheduledEventID: Int64, isTransient: Bool, attempt: Int32, scheduledMilliseconds: Int64, originalScheduledMilliseconds: Int64, taskQueue: Temporal.TaskQueue?, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, historyByteCount: Int64, suggestsContinueAsNew: Bool, isSpeculative: Bool, tokenCheck: UInt64, reasonsToContinue: [Temporal.SuggestContinueAsNewReason], deliveredUpdateIDs: [String], extendedMilliseconds: Int64) {
+        @usableFromInline var deferralCount: Int32
+        @usableFromInline var deferredMilliseconds: Int64
+        init(scheduledEventID: Int64, isTransient: Bool, attempt: Int32, scheduledMilliseconds: Int64, originalScheduledMilliseconds: Int64, taskQueue: Temporal.TaskQueue?, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, historyByteCount: Int64, suggestsContinueAsNew: Bool, isSpeculative: Bool, tokenCheck: UInt64, reasonsToContinue: [Temporal.SuggestContinueAsNewReason], deliveredUpdateIDs: [String], extendedMilliseconds: Int64, deferralCount: Int32, deferredMilliseconds: Int64) {
             self.scheduledEventID = scheduledEventID
             self.isTransient = isTransient
             self.attempt = attempt
@@ -6405,6 +6432,8 @@ public struct PendingWorkflowTask: ComparedByEncoding {
             self.reasonsToContinue = reasonsToContinue
             self.deliveredUpdateIDs = deliveredUpdateIDs
             self.extendedMilliseconds = extendedMilliseconds
+            self.deferralCount = deferralCount
+            self.deferredMilliseconds = deferredMilliseconds
         }
     }
 
@@ -6484,13 +6513,24 @@ public struct PendingWorkflowTask: ComparedByEncoding {
         _read { yield _fields.extendedMilliseconds }
         _modify { _own(); yield &_fields.extendedMilliseconds }
     }
+    /// From protocol level 10 on.
+    /// how often in a row it has met a worker of an older SDK.
+    @inlinable public var deferralCount: Int32 {
+        _read { yield _fields.deferralCount }
+        _modify { _own(); yield &_fields.deferralCount }
+    }
+    /// Not 0: it is in no queue until then.
+    @inlinable public var deferredMilliseconds: Int64 {
+        _read { yield _fields.deferredMilliseconds }
+        _modify { _own(); yield &_fields.deferredMilliseconds }
+    }
 
-    public init(scheduledEventID: Int64 = 0, isTransient: Bool = false, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, originalScheduledMilliseconds: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", historyByteCount: Int64 = 0, suggestsContinueAsNew: Bool = false, isSpeculative: Bool = false, tokenCheck: UInt64 = 0, reasonsToContinue: [Temporal.SuggestContinueAsNewReason] = [], deliveredUpdateIDs: [String] = [], extendedMilliseconds: Int64 = 0) {
-        _fields = Fields(scheduledEventID: scheduledEventID, isTransient: isTransient, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, originalScheduledMilliseconds: originalScheduledMilliseconds, taskQueue: taskQueue, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, historyByteCount: historyByteCount, suggestsContinueAsNew: suggestsContinueAsNew, isSpeculative: isSpeculative, tokenCheck: tokenCheck, reasonsToContinue: reasonsToContinue, deliveredUpdateIDs: deliveredUpdateIDs, extendedMilliseconds: extendedMilliseconds)
+    public init(scheduledEventID: Int64 = 0, isTransient: Bool = false, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, originalScheduledMilliseconds: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", historyByteCount: Int64 = 0, suggestsContinueAsNew: Bool = false, isSpeculative: Bool = false, tokenCheck: UInt64 = 0, reasonsToContinue: [Temporal.SuggestContinueAsNewReason] = [], deliveredUpdateIDs: [String] = [], extendedMilliseconds: Int64 = 0, deferralCount: Int32 = 0, deferredMilliseconds: Int64 = 0) {
+        _fields = Fields(scheduledEventID: scheduledEventID, isTransient: isTransient, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, originalScheduledMilliseconds: originalScheduledMilliseconds, taskQueue: taskQueue, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, historyByteCount: historyByteCount, suggestsContinueAsNew: suggestsContinueAsNew, isSpeculative: isSpeculative, tokenCheck: tokenCheck, reasonsToContinue: reasonsToContinue, deliveredUpdateIDs: deliveredUpdateIDs, extendedMilliseconds: extendedMilliseconds, deferralCount: deferralCount, deferredMilliseconds: deferredMilliseconds)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, isTransient: _fields.isTransient, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, originalScheduledMilliseconds: _fields.originalScheduledMilliseconds, taskQueue: _fields.taskQueue, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, historyByteCount: _fields.historyByteCount, suggestsContinueAsNew: _fields.suggestsContinueAsNew, isSpeculative: _fields.isSpeculative, tokenCheck: _fields.tokenCheck, reasonsToContinue: _fields.reasonsToContinue, deliveredUpdateIDs: _fields.deliveredUpdateIDs, extendedMilliseconds: _fields.extendedMilliseconds) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, isTransient: _fields.isTransient, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, originalScheduledMilliseconds: _fields.originalScheduledMilliseconds, taskQueue: _fields.taskQueue, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, historyByteCount: _fields.historyByteCount, suggestsContinueAsNew: _fields.suggestsContinueAsNew, isSpeculative: _fields.isSpeculative, tokenCheck: _fields.tokenCheck, reasonsToContinue: _fields.reasonsToContinue, deliveredUpdateIDs: _fields.deliveredUpdateIDs, extendedMilliseconds: _fields.extendedMilliseconds, deferralCount: _fields.deferralCount, deferredMilliseconds: _fields.deferredMilliseconds) }
 }
 
 extension PendingWorkflowTask: ProtobufMessage {
@@ -6524,11 +6564,15 @@ extension PendingWorkflowTask: ProtobufMessage {
             tokenCheck: raw.pointee.token_check,
             reasonsToContinue: try FieldReader.list(raw.pointee.n_reasons_to_continue, raw.pointee.reasons_to_continue) { (element) throws(DecodingFailure) in Temporal.SuggestContinueAsNewReason(rawValue: Int32(truncatingIfNeeded: element.rawValue)) },
             deliveredUpdateIDs: try FieldReader.list(raw.pointee.n_delivered_update_ids, raw.pointee.delivered_update_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.PendingWorkflowTask.delivered_update_ids") },
-            extendedMilliseconds: raw.pointee.extended_milliseconds)
+            extendedMilliseconds: raw.pointee.extended_milliseconds,
+            deferralCount: raw.pointee.deferral_count,
+            deferredMilliseconds: raw.pointee.deferred_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.deferredMilliseconds != 0 { writer.varint(561, UInt64(truncatingIfNeeded: self.deferredMilliseconds)) }
+        if self.deferralCount != 0 { writer.varint(560, UInt64(truncatingIfNeeded: self.deferralCount)) }
         if self.extendedMilliseconds != 0 { writer.varint(162, UInt64(truncatingIfNeeded: self.extendedMilliseconds)) }
         for element in self.deliveredUpdateIDs.reversed() { writer.text(161, element) }
         if !self.reasonsToContinue.isEmpty { let mark = writer.count; for element in self.reasonsToContinue.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(160, since: mark) }
@@ -6582,7 +6626,8 @@ public struct PendingActivity: ComparedByEncoding {
         @usableFromInline var returnMessage: String
         @usableFromInline var waitsOnTimeout: Bool
         @usableFromInline var overdueIndex: UInt64
-        init(scheduledEventID: Int64, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32, scheduledMilliseconds: Int64, attemptMilliseconds: Int64, isQueued: Bool, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, heartbeatDetails: [UInt8], heartbeatMilliseconds: Int64, lastFailure: [UInt8], cancelRequestedEventID: Int64, endedMilliseconds: Int64, pause: ActivityPause?, isReset: Bool, clearsHeartbeat: Bool, tokenCheck: UInt64, optionByteCount: Int64, slot: Slot?, isHeld: Bool, version: String, controlFingerprints: [Int64], hasChangedOptions: Bool, isInDoubt: Bool, formerAttemptCount: Int32, returnCount: Int32, returnMessage: String, waitsOnTimeout: Bool, overdueIndex: UInt64) {
+        @usableFromInline var deferralCount: Int32
+        init(scheduledEventID: Int64, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32, scheduledMilliseconds: Int64, attemptMilliseconds: Int64, isQueued: Bool, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, heartbeatDetails: [UInt8], heartbeatMilliseconds: Int64, lastFailure: [UInt8], cancelRequestedEventID: Int64, endedMilliseconds: Int64, pause: ActivityPause?, isReset: Bool, clearsHeartbeat: Bool, tokenCheck: UInt64, optionByteCount: Int64, slot: Slot?, isHeld: Bool, version: String, controlFingerprints: [Int64], hasChangedOptions: Bool, isInDoubt: Bool, formerAttemptCount: Int32, returnCount: Int32, returnMessage: String, waitsOnTimeout: Bool, overdueIndex: UInt64, deferralCount: Int32) {
             self.scheduledEventID = scheduledEventID
             self.attributes = attributes
             self.attempt = attempt
@@ -6614,6 +6659,7 @@ public struct PendingActivity: ComparedByEncoding {
             self.returnMessage = returnMessage
             self.waitsOnTimeout = waitsOnTimeout
             self.overdueIndex = overdueIndex
+            self.deferralCount = deferralCount
         }
     }
 
@@ -6767,13 +6813,18 @@ public struct PendingActivity: ComparedByEncoding {
         _read { yield _fields.overdueIndex }
         _modify { _own(); yield &_fields.overdueIndex }
     }
+    /// How often in a row the attempt has met a worker of an older SDK.
+    @inlinable public var deferralCount: Int32 {
+        _read { yield _fields.deferralCount }
+        _modify { _own(); yield &_fields.deferralCount }
+    }
 
-    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false, version: String = "", controlFingerprints: [Int64] = [], hasChangedOptions: Bool = false, isInDoubt: Bool = false, formerAttemptCount: Int32 = 0, returnCount: Int32 = 0, returnMessage: String = "", waitsOnTimeout: Bool = false, overdueIndex: UInt64 = 0) {
-        _fields = Fields(scheduledEventID: scheduledEventID, attributes: attributes, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, attemptMilliseconds: attemptMilliseconds, isQueued: isQueued, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, heartbeatDetails: heartbeatDetails, heartbeatMilliseconds: heartbeatMilliseconds, lastFailure: lastFailure, cancelRequestedEventID: cancelRequestedEventID, endedMilliseconds: endedMilliseconds, pause: pause, isReset: isReset, clearsHeartbeat: clearsHeartbeat, tokenCheck: tokenCheck, optionByteCount: optionByteCount, slot: slot, isHeld: isHeld, version: version, controlFingerprints: controlFingerprints, hasChangedOptions: hasChangedOptions, isInDoubt: isInDoubt, formerAttemptCount: formerAttemptCount, returnCount: returnCount, returnMessage: returnMessage, waitsOnTimeout: waitsOnTimeout, overdueIndex: overdueIndex)
+    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false, version: String = "", controlFingerprints: [Int64] = [], hasChangedOptions: Bool = false, isInDoubt: Bool = false, formerAttemptCount: Int32 = 0, returnCount: Int32 = 0, returnMessage: String = "", waitsOnTimeout: Bool = false, overdueIndex: UInt64 = 0, deferralCount: Int32 = 0) {
+        _fields = Fields(scheduledEventID: scheduledEventID, attributes: attributes, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, attemptMilliseconds: attemptMilliseconds, isQueued: isQueued, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, heartbeatDetails: heartbeatDetails, heartbeatMilliseconds: heartbeatMilliseconds, lastFailure: lastFailure, cancelRequestedEventID: cancelRequestedEventID, endedMilliseconds: endedMilliseconds, pause: pause, isReset: isReset, clearsHeartbeat: clearsHeartbeat, tokenCheck: tokenCheck, optionByteCount: optionByteCount, slot: slot, isHeld: isHeld, version: version, controlFingerprints: controlFingerprints, hasChangedOptions: hasChangedOptions, isInDoubt: isInDoubt, formerAttemptCount: formerAttemptCount, returnCount: returnCount, returnMessage: returnMessage, waitsOnTimeout: waitsOnTimeout, overdueIndex: overdueIndex, deferralCount: deferralCount)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, attributes: _fields.attributes, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, attemptMilliseconds: _fields.attemptMilliseconds, isQueued: _fields.isQueued, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, heartbeatDetails: _fields.heartbeatDetails, heartbeatMilliseconds: _fields.heartbeatMilliseconds, lastFailure: _fields.lastFailure, cancelRequestedEventID: _fields.cancelRequestedEventID, endedMilliseconds: _fields.endedMilliseconds, pause: _fields.pause, isReset: _fields.isReset, clearsHeartbeat: _fields.clearsHeartbeat, tokenCheck: _fields.tokenCheck, optionByteCount: _fields.optionByteCount, slot: _fields.slot, isHeld: _fields.isHeld, version: _fields.version, controlFingerprints: _fields.controlFingerprints, hasChangedOptions: _fields.hasChangedOptions, isInDoubt: _fields.isInDoubt, formerAttemptCount: _fields.formerAttemptCount, returnCount: _fields.returnCount, returnMessage: _fields.returnMessage, waitsOnTimeout: _fields.waitsOnTimeout, overdueIndex: _fields.overdueIndex) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, attributes: _fields.attributes, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, attemptMilliseconds: _fields.attemptMilliseconds, isQueued: _fields.isQueued, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, heartbeatDetails: _fields.heartbeatDetails, heartbeatMilliseconds: _fields.heartbeatMilliseconds, lastFailure: _fields.lastFailure, cancelRequestedEventID: _fields.cancelRequestedEventID, endedMilliseconds: _fields.endedMilliseconds, pause: _fields.pause, isReset: _fields.isReset, clearsHeartbeat: _fields.clearsHeartbeat, tokenCheck: _fields.tokenCheck, optionByteCount: _fields.optionByteCount, slot: _fields.slot, isHeld: _fields.isHeld, version: _fields.version, controlFingerprints: _fields.controlFingerprints, hasChangedOptions: _fields.hasChangedOptions, isInDoubt: _fields.isInDoubt, formerAttemptCount: _fields.formerAttemptCount, returnCount: _fields.returnCount, returnMessage: _fields.returnMessage, waitsOnTimeout: _fields.waitsOnTimeout, overdueIndex: _fields.overdueIndex, deferralCount: _fields.deferralCount) }
 }
 
 extension PendingActivity: ProtobufMessage {
@@ -6821,11 +6872,13 @@ extension PendingActivity: ProtobufMessage {
             returnCount: raw.pointee.return_count,
             returnMessage: try FieldReader.text(raw.pointee.return_message, "raftoral.engine.PendingActivity.return_message"),
             waitsOnTimeout: raw.pointee.waits_on_timeout != 0,
-            overdueIndex: raw.pointee.overdue_index)
+            overdueIndex: raw.pointee.overdue_index,
+            deferralCount: raw.pointee.deferral_count)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.deferralCount != 0 { writer.varint(560, UInt64(truncatingIfNeeded: self.deferralCount)) }
         if self.overdueIndex != 0 { writer.varint(504, UInt64(truncatingIfNeeded: self.overdueIndex)) }
         if self.waitsOnTimeout { writer.varint(503, self.waitsOnTimeout ? 1 : 0) }
         if !self.returnMessage.isEmpty { writer.text(502, self.returnMessage) }

@@ -14,6 +14,10 @@ extension ActivityPart {
             reached("a hand-out meets an activity task that is gone")
             throw .notFound("the activity task is gone")
         }
+        guard run.sdk.admits(start.sdkFormat, activity: start.scheduledEventID) else {
+            deferAttempt(at: index, change)
+            return .done
+        }
         if run.version.mustMove(before: WorkerVersion(start.version)) {
             run.version.move(to: WorkerVersion(start.version), &change)
             return .done
@@ -33,6 +37,7 @@ extension ActivityPart {
         if let slot { run.namespace?.count(1, for: slot, isOfRuns: false) }
         let waits = waitsOnTimeout(self[index].attributes, change.rules)
         modify(index) {
+            $0.deferralCount = 0
             $0.slot = slot
             $0.waitsOnTimeout = waits
             $0.startedIndex = entry

@@ -27,6 +27,16 @@ extension ActivityPart {
         _ = try takeBack(token, after: wait, &change)
         return true
     }
+
+    /// Takes a waiting attempt out of its queue for a while, because it has met a worker of an older SDK.
+    func deferAttempt(at index: Int, _ change: borrowing Change) {
+        let end = run.sdk.endOfDeferral(after: self[index].deferralCount, change)
+        modify(index) {
+            $0.deferralCount = $0.deferralCount.saturatingSum(1)
+            $0.isQueued = false
+            $0.attemptMilliseconds = end
+        }
+    }
 }
 
 extension PendingActivity {

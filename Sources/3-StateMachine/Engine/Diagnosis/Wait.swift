@@ -28,6 +28,7 @@ package struct Wait: Sendable {
     package static let nonDeterminism = "non-determinism"
     package static let unknownType = "unknown type"
     package static let notBegun = "not begun"
+    package static let olderSDK = "older SDK"
     package static let timeout = "timeout"
     package static let codec = "codec"
     package static let ambiguousCall = "ambiguous call"
@@ -97,7 +98,7 @@ extension Execution {
             return Wait(
                 kind: .workflowPaused, queue: queue, sinceMilliseconds: pause.milliseconds, message: pause.reason)
         }
-        if let wait = activities.waitForLostResult ?? trouble.wait(in: queue) { return wait }
+        if let wait = activities.waitForLostResult ?? sdk.wait(in: queue) ?? trouble.wait(in: queue) { return wait }
         if waitsForLimit, let wanted = slot.own {
             return Wait(
                 kind: .admission, queue: queue, cause: Wait.runningLimit, sinceMilliseconds: wanted.waitingMilliseconds,

@@ -769,8 +769,8 @@ extension ExecutionCommand {
     @inlinable package static func terminate(request: Temporal.TerminateWorkflowExecutionRequest) -> Self {
         .terminate(.init(request: request))
     }
-    @inlinable package static func startWorkflowTask(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, identity: String = "", requestID: String = "", isFromStickyQueue: Bool = false, version: String = "") -> Self {
-        .startWorkflowTask(.init(run: run, scheduledEventID: scheduledEventID, attempt: attempt, identity: identity, requestID: requestID, isFromStickyQueue: isFromStickyQueue, version: version))
+    @inlinable package static func startWorkflowTask(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, identity: String = "", requestID: String = "", isFromStickyQueue: Bool = false, version: String = "", sdkFormat: UInt32 = 0) -> Self {
+        .startWorkflowTask(.init(run: run, scheduledEventID: scheduledEventID, attempt: attempt, identity: identity, requestID: requestID, isFromStickyQueue: isFromStickyQueue, version: version, sdkFormat: sdkFormat))
     }
     @inlinable package static func returnWorkflowTask(token: TaskToken) -> Self {
         .returnWorkflowTask(.init(token: token))
@@ -781,8 +781,8 @@ extension ExecutionCommand {
     @inlinable package static func failWorkflowTask(token: TaskToken, request: Temporal.RespondWorkflowTaskFailedRequest) -> Self {
         .failWorkflowTask(.init(token: token, request: request))
     }
-    @inlinable package static func startActivity(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, identity: String = "", requestID: String = "", taskQueue: String = "", version: String = "") -> Self {
-        .startActivity(.init(run: run, scheduledEventID: scheduledEventID, attempt: attempt, identity: identity, requestID: requestID, taskQueue: taskQueue, version: version))
+    @inlinable package static func startActivity(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, identity: String = "", requestID: String = "", taskQueue: String = "", version: String = "", sdkFormat: UInt32 = 0) -> Self {
+        .startActivity(.init(run: run, scheduledEventID: scheduledEventID, attempt: attempt, identity: identity, requestID: requestID, taskQueue: taskQueue, version: version, sdkFormat: sdkFormat))
     }
     @inlinable package static func returnActivity(token: TaskToken) -> Self {
         .returnActivity(.init(token: token))

@@ -77,6 +77,7 @@ private struct ArrivingRun {
     mutating func prepare(_ stage: RunStage, _ description: [UInt8], _ change: borrowing Change) {
         state.namespace = engine.scope.number
         if !change.rules.pausesSteps { state.makeOrdinaryPauses() }
+        if !change.rules.knowsSDKFormats { state.forgetSDKFormat() }
         state.limitsBox = engine.scope.runLimits.map { .limits($0) }
         if isRunning {
             state.transfer = RunTransfer(

@@ -14,4 +14,6 @@ extension Rules {
     package var resumesStalledRuns: Bool { isLevel10 }
     /// The group knows which Swift workflows each member has. Before: all were taken to have the same.
     package var hasCatalog: Bool { isLevel10 }
+    /// The tasks of a durable function go only to workers that read its history's format. Before: to any worker.
+    var knowsSDKFormats: Bool { isLevel10 }
 }

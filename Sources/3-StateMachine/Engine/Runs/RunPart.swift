@@ -89,6 +89,7 @@ extension Execution {
         visitor.visit(trouble, &value)
         visitor.visit(reset, &value)
         visitor.visit(hold, &value)
+        visitor.visit(sdk, &value)
     }
 
     @inline(__always)

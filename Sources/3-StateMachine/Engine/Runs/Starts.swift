@@ -181,6 +181,7 @@ package struct RunStarts {
             var attributes = run.startAttributes(start.request, change.rules)
             if !start.request.cronSchedule.isEmpty { attributes.initiator = .cronSchedule }
             attributes.eagerExecutionAccepted = isEager
+            run.sdk.didStart(header: attributes.header, change.rules)
             if let outcome = start.outcome {
                 (attributes.lastCompletionResult, attributes.continuedFailure) = (outcome.result, outcome.failure)
             }

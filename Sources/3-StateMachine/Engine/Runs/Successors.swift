@@ -39,6 +39,7 @@ extension RunStarts {
             var start = run.startAttributes(request, change.rules)
             start.continuedExecutionRunID = former.state.runID
             start.initiator = successor.initiator
+            run.sdk.didStart(header: start.header, change.rules)
             start.continuedFailure = successor.failure
             start.lastCompletionResult = successor.state.lastCompletionResult
             // No worker could fetch a larger event.

@@ -38,10 +38,11 @@ struct WorkerCommands {
             run.timers.start(timer, completedID, metadata, change)
         case .cancelTimerCommandAttributes(let cancel): run.timers.cancel(cancel.timerID, completedID, change)
         case .recordMarkerCommandAttributes(let marker):
-            run.append(
+            let eventID = run.append(
                 .markerRecorded(
                     markerName: marker.markerName, details: marker.details, workflowTaskCompletedEventID: completedID,
                     header: marker.header, failure: marker.failure), change, userMetadata: metadata)
+            run.sdk.didRecord(marker: marker.markerName, eventID)
         case .upsertWorkflowSearchAttributesCommandAttributes(var upsert):
             upsert.searchAttributes?.clean(run.attributeTypes, change.rules, keepsNulls: true)
             run.append(

@@ -63,6 +63,7 @@ struct HandOuts {
                 let match = offers.firstIndex(where: {
                     $0.isForActivities && engine.rules.isSame($0.queue, activity.attributes.taskQueue.name)
                         && run.version.takes(activity, on: WorkerVersion($0.version))
+                        && run.sdk.admits($0.sdkFormat, activity: scheduledEventID)
                 })
             else { return nil }
             return (run, scheduledEventID, activity.attempt, match)
@@ -107,7 +108,7 @@ extension TaskOffer {
     {
         .init(
             run: index, scheduledEventID: eventID, attempt: attempt, identity: identity, requestID: requestID,
-            isFromStickyQueue: isFromStickyQueue, version: version)
+            isFromStickyQueue: isFromStickyQueue, version: version, sdkFormat: sdkFormat)
     }
 
     /// Only an activity that has waited can have moved to another queue.
@@ -116,7 +117,7 @@ extension TaskOffer {
     {
         .init(
             run: index, scheduledEventID: eventID, attempt: attempt, identity: identity, requestID: requestID,
-            taskQueue: run > 0 ? queue : "", version: version)
+            taskQueue: run > 0 ? queue : "", version: version, sdkFormat: sdkFormat)
     }
 }
 
@@ -134,7 +135,7 @@ extension WorkflowTaskPart {
 
     /// Whether the worker polls the queue in which the workflow task waits.
     fileprivate func isQueued(for offer: TaskOffer, _ rules: Rules) -> Bool {
-        if offer.isForActivities { return false }
+        if offer.isForActivities || !run.sdk.admits(offer.sdkFormat) { return false }
         if let sticky = run.state.sticky?.workerTaskQueue?.name {
             return offer.isFromStickyQueue && rules.isSame(offer.queue, sticky)
         }

@@ -24,7 +24,9 @@ package struct WorkflowTaskPart: RunPart {
     /// The event that started the last completed task; 0 before the first one.
     package var previousStartedEventID: Int64 { run.state.previousStartedEventID }
     var nextAttempt: Int32 { run.state.nextAttempt }
-    var deadline: Int64? { pending.flatMap { $0.isStarted ? deadline(of: $0) : nil } }
+    var deadline: Int64? {
+        pending.flatMap { $0.isStarted ? deadline(of: $0) : $0.isDeferred ? $0.deferredMilliseconds : nil }
+    }
     var neededEventIDs: [Int64] { run.isRunning ? [min(previousStartedEventID + 1, run.history.count)] : [] }
 
     func didClose(_: borrowing Change) { run.state.workflowTask = nil }
@@ -36,7 +38,11 @@ package struct WorkflowTaskPart: RunPart {
         return true
     }
 
-    func advance(_ change: inout Change) { timeOut(&change) }
+    func advance(_ change: inout Change) {
+        if isStarted { return timeOut(&change) }
+        run.state.workflowTask?.deferredMilliseconds = 0
+        change.effects.append(.workflowTaskQueued(run.id.index))
+    }
 
     /// Milliseconds for a workflow task, unless the start asks for another timeout.
     static let workflowTaskTimeoutDefault: Int64 = 10_000
@@ -152,6 +158,13 @@ package struct WorkflowTaskPart: RunPart {
             reached("a hand-out meets a workflow task that is gone")
             throw .notFound("the workflow task is gone")
         }
+        guard run.sdk.admits(start.sdkFormat) else {
+            let count = pending?.deferralCount ?? 0
+            let end = run.sdk.endOfDeferral(after: count, change)
+            run.state.workflowTask?.deferralCount = count.saturatingSum(1)
+            run.state.workflowTask?.deferredMilliseconds = end
+            return .done
+        }
         // A worker without the run in its cache gets the whole history, and the sticky queue is dropped.
         if !start.isFromStickyQueue { run.state.sticky = nil }
         return .task(handOut(identity: start.identity, requestID: start.requestID, change))
@@ -162,6 +175,8 @@ package struct WorkflowTaskPart: RunPart {
         guard var task = run.state.workflowTask.take(), !task.isStarted else {
             invariantBroken("only a task that waits goes to a worker")
         }
+        task.deferralCount = 0
+        task.deferredMilliseconds = 0
         task.startedIndex = change.index
         task.startedMilliseconds = change.now
         task.tokenCheck = run.makeTokenCheck(change)
@@ -258,6 +273,7 @@ package struct WorkflowTaskPart: RunPart {
             sdkMetadata: request.sdkMetadata, meteringMetadata: request.meteringMetadata)
         run.version.recordVersion(of: request, in: &completed, &change)
         let completedID = run.append(.workflowTaskCompletedEventAttributes(completed), change)
+        run.sdk.didCompleteTask(metadata: request.sdkMetadata, change.rules)
         if change.rules.recordsDetails { run.reset.addPoint(request, completedID, change) }
         run.state.previousStartedEventID = ids.started
         run.state.workflowTask = nil
@@ -403,4 +419,6 @@ extension Temporal.RespondWorkflowTaskCompletedRequest {
 
 extension PendingWorkflowTask {
     package var isStarted: Bool { startedIndex > 0 }
+    /// It has met a worker of an older SDK, and is in no queue for a while.
+    package var isDeferred: Bool { deferredMilliseconds > 0 }
 }

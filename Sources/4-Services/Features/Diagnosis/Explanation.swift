@@ -120,6 +120,8 @@ struct Explanation {
             case Wait.nonDeterminism: return "\(type) no longer replays\(failure(Wait.nonDeterminism))"
             case Wait.stoppedNode, Wait.ambiguousCall, Wait.unstorableValue, Wait.endlessLoop:
                 return "\(type) has stalled\(failure())"
+            case Wait.olderSDK:
+                return "A newer SDK has begun \(type), and the free workers of \(queue) have an older one."
             case Wait.unknownType: return "Unknown workflow type \(type)\(failure())"
             case Wait.timeout: return "The workflow task of \(type) keeps timing out\(failure())"
             default: return "The \(isSwift ? "code" : "workflow task") of \(type) keeps failing\(failure(group.cause))"
@@ -257,6 +259,7 @@ struct Explanation {
         case Wait.ambiguousCall:
             "Deploy the previous code, if that worked. Otherwise deploy code in which the calls that have run keep their names, "
                 + "and the others get another name and ids."
+        case Wait.olderSDK: "Start workers with the newer package raftoral. No attempt is used up meanwhile."
         case Wait.codec: "Give all nodes the codec and its keys, and restart them."
         default: "Fix the code and deploy it. The workflows then continue automatically."
         }

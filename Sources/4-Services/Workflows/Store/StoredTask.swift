@@ -219,7 +219,7 @@ extension Execution {
 
     /// Nil unless it waits for a worker.
     var waitingWorkflowTask: StoredTask? {
-        guard let task = workflowTask.pending, !task.isStarted, !isHeld else { return nil }
+        guard let task = workflowTask.pending, !task.isStarted, !task.isDeferred, !isHeld else { return nil }
         return StoredTask(
             queue: workflowQueue,
             position: .init(

@@ -183,6 +183,10 @@ final class PendingQueries {
             dispatch(number, mayStick: false)
             return false
         }
+        guard run.sdk.admits(poller.sdkFormat) else {
+            retryLater(number, query, after: .milliseconds(100))
+            return false
+        }
         query.isOut = true
         let resume: () -> Void = { [weak self] in
             query.isOut = false

@@ -14,6 +14,8 @@ package final class Poller {
     /// The worker polls its own queue, for runs that it has in its cache.
     package let isSticky: Bool
     package let version: WorkerVersion
+    /// The newest format of durable functions that the worker reads.
+    let sdkFormat: UInt32
     fileprivate(set) var state = PollState.arrived
     fileprivate var timer: (any ScheduledTimer)?
     /// The time at which the poll entered its queue, or its lobby.
@@ -39,6 +41,7 @@ package final class Poller {
         self.version = version
         self.identity = identity
         self.workerKey = workerKey
+        sdkFormat = SDKPart.format(ofWorker: workerKey)
         self.isSticky = isSticky
     }
 

@@ -30,7 +30,8 @@ extension TaskDispatcher {
         let offer = TaskOffer(
             queue: isForActivities ? task.queue.name : "", isForActivities: isForActivities,
             isFromStickyQueue: poller.isSticky, identity: poller.identity, requestID: requestID, run: run,
-            scheduledEventID: task.position.scheduledEventID, attempt: task.attempt, version: poller.version.text)
+            scheduledEventID: task.position.scheduledEventID, attempt: task.attempt, version: poller.version.text,
+            sdkFormat: poller.sdkFormat)
         let release = promise(task)
         let paced = existingQueue(poller.key)
         let byteCount = paced?.pacing.begin(cached, sendsHistory: !isForActivities && !poller.isSticky) ?? 0
@@ -161,7 +162,8 @@ extension TaskDispatcher {
         offers.append(
             TaskOffer(
                 queue: key.name, isForActivities: key.kind == .activity, isFromStickyQueue: poller.isSticky,
-                identity: poller.identity, requestID: offered.add(poller, on: node), version: poller.version.text))
+                identity: poller.identity, requestID: offered.add(poller, on: node), version: poller.version.text,
+                sdkFormat: poller.sdkFormat))
     }
 
     /// The command has been applied, or nobody knows. Workers who got nothing wait on.

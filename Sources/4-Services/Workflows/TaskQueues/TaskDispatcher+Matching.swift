@@ -14,6 +14,12 @@ extension TaskDispatcher {
                 wakeAt = min(wakeAt, notices.announce(priority: entry.stored.priority.level, in: queue))
                 break
             }
+            if let run = engine.run(entry.stored.position.run),
+                let until = queue.choosePoller(for: entry.task, of: run, now: now)
+            {
+                wakeAt = min(wakeAt, until)
+                break
+            }
             if queue.key.kind == .admission { admit(entry, of: queue) } else { handOut(entry, of: queue) }
             // A proposal that fails at once has put its task back. The next one would fail likewise.
             if entries[entry.task]?.queue === queue {

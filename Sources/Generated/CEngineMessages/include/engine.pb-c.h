@@ -692,10 +692,14 @@ struct  Raftoral__Engine__TaskOffer
    * of the worker; empty: it has none
    */
   char *version;
+  /*
+   * from protocol level 10 on: the newest one that the worker reads
+   */
+  uint32_t sdk_format;
 };
 #define RAFTORAL__ENGINE__TASK_OFFER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__task_offer__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__Engine__StartExecution
@@ -2481,10 +2485,14 @@ struct  Raftoral__Engine__StartTask
    * of the worker; empty: it has none
    */
   char *version;
+  /*
+   * from protocol level 10 on: the newest one that the worker reads
+   */
+  uint32_t sdk_format;
 };
 #define RAFTORAL__ENGINE__START_TASK__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_task__descriptor) \
-    , 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+    , 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -2572,10 +2580,14 @@ struct  Raftoral__Engine__StartActivity
    * of the worker; empty: it has none
    */
   char *version;
+  /*
+   * from protocol level 10 on: the newest one that the worker reads
+   */
+  uint32_t sdk_format;
 };
 #define RAFTORAL__ENGINE__START_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_activity__descriptor) \
-    , 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__Engine__ReturnActivity
@@ -2941,6 +2953,14 @@ struct  Raftoral__Engine__ExecutionState
   size_t n_open_swift_steps;
   Raftoral__Engine__OpenSwiftStep **open_swift_steps;
   /*
+   * likewise: only workers that read this format of our SDKs get its tasks
+   */
+  uint32_t sdk_format;
+  /*
+   * likewise: the last marker that names the awaited signals
+   */
+  int64_t wait_marker_event_id;
+  /*
    * the last completions from other groups that its chain has taken
    */
   size_t n_taken_deliveries;
@@ -3008,7 +3028,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -3652,10 +3672,21 @@ struct  Raftoral__Engine__PendingWorkflowTask
    * not 0: since then workers have only asked for more time
    */
   int64_t extended_milliseconds;
+  /*
+   * From protocol level 10 on.
+   */
+  /*
+   * how often in a row it has met a worker of an older SDK
+   */
+  int32_t deferral_count;
+  /*
+   * not 0: it is in no queue until then
+   */
+  int64_t deferred_milliseconds;
 };
 #define RAFTORAL__ENGINE__PENDING_WORKFLOW_TASK__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_workflow_task__descriptor) \
-    , 0, 0, 0, 0, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0,NULL, 0,NULL, 0 }
+    , 0, 0, 0, 0, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0,NULL, 0,NULL, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__PendingActivity
@@ -3768,10 +3799,14 @@ struct  Raftoral__Engine__PendingActivity
    * `started_index` of the last such attempt that has run beyond its timeout
    */
   uint64_t overdue_index;
+  /*
+   * how often in a row the attempt has met a worker of an older SDK
+   */
+  int32_t deferral_count;
 };
 #define RAFTORAL__ENGINE__PENDING_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_activity__descriptor) \
-    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0 }
+    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__ActivityPause

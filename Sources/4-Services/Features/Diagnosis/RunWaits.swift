@@ -53,22 +53,22 @@ extension WaitSurvey {
             "SELECT message FROM run_waits WHERE run = ? AND message IS NOT NULL", [.index(run.id.index)]
         ) { $0.text(0) }
         guard var wait = run.wait(awaitedMessage: message) else { return nil }
-        if wait.kind == .timer { wait.name = try timerSummary(of: run, firingAt: wait.untilMilliseconds) }
+        let said = try summary(ofEvent: run.describingEventID(of: wait), of: run)
+        if wait.kind == .timer { wait.name = said }
         let group = WaitGroup(wait, of: run.state)
         let reason = reasons[group.id] ?? WaitReason(wait.kind)
         let explanation = Explanation(group, reason, wait, self)
         return RunWait(
             runID: run.state.runID, workflowID: run.request.workflowID, reason: reason, isStuck: reason.isStuck,
-            summary: explanation.summary, remedy: explanation.remedy, sinceMilliseconds: wait.sinceMilliseconds,
+            summary: run.sdk.format > 0 && !said.isEmpty ? said.shortened(to: 200) : explanation.summary,
+            remedy: explanation.remedy, sinceMilliseconds: wait.sinceMilliseconds,
             untilMilliseconds: wait.untilMilliseconds, attempt: wait.attempt, activityID: wait.activityID,
             taskQueue: wait.queue, query: Explanation.query(group, reason))
     }
 
-    /// What the workflow has said of the timer. Empty: nothing, or a codec has encoded it.
-    private func timerSummary(of run: Execution, firingAt milliseconds: Int64) throws(StorageError) -> String {
-        guard !run.isSwiftWorkflow,
-            let id = run.timers.open.first(where: { $0.fireMilliseconds == milliseconds })?.startedEventID
-        else { return "" }
+    /// What the workflow has said of its wait. Empty: nothing, or a codec has encoded it.
+    private func summary(ofEvent id: Int64?, of run: Execution) throws(StorageError) -> String {
+        guard let id, id > 0, !run.isSwiftWorkflow else { return "" }
         let piece: EventLog.Piece?
         do {
             piece = try RunReader(database, group: run.id.group).events(of: run.id.index, from: id, byteCountMax: 0)
@@ -107,5 +107,13 @@ extension WaitSurvey {
                 runID: wait.runID, workflowID: wait.workflowID, reason: wait.reason, summary: wait.summary,
                 remedy: wait.remedy)
         ]
+    }
+}
+
+extension Execution {
+    fileprivate func describingEventID(of wait: Wait) -> Int64? {
+        if wait.kind == .signal { return sdk.waitEventID }
+        guard wait.kind == .timer else { return nil }
+        return timers.open.first { $0.fireMilliseconds == wait.untilMilliseconds }?.startedEventID
     }
 }

@@ -162,6 +162,10 @@ package struct ActivityPart: RunPart {
         // A failure that is reported twice must not use up the next attempt.
         let index = try attemptIndex(end.target, change.rules, mayWait: end.outcome == .completed)
         if try takesBack(end, at: index, &change) { return .done }
+        if let failure = failureThatPauses(end, at: index, change.rules) {
+            failAttempt(at: index, failure.encoded(), by: end.identity, mustPause: true, &change)
+            return .done
+        }
         guard end.content.count <= run.limits.payloadByteCount else {
             let failure: Temporal.Failure =
                 end.outcome == .failed && change.rules.recordsDetails
@@ -192,15 +196,21 @@ package struct ActivityPart: RunPart {
             if !end.heartbeatDetails.isEmpty, fits(end.heartbeatDetails, at: index, change) {
                 modify(index) { $0.heartbeatDetails = end.heartbeatDetails }
             }
-            let retryState = retry(at: index, after: end.content, change)
-            guard retryState != .inProgress else { break }
-            close(
-                at: index,
-                .activityTaskFailed(
-                    failure: end.content, scheduledEventID: activity.scheduledEventID, identity: end.identity,
-                    retryState: retryState), &change)
+            failAttempt(at: index, end.content, by: end.identity, &change)
         }
         return .done
+    }
+
+    private func failAttempt(
+        at index: Int, _ failure: [UInt8], by identity: String, mustPause: Bool = false, _ change: inout Change
+    ) {
+        let retryState = retry(at: index, after: failure, mustPause: mustPause, change)
+        guard retryState != .inProgress else { return }
+        close(
+            at: index,
+            .activityTaskFailed(
+                failure: failure, scheduledEventID: self[index].scheduledEventID, identity: identity,
+                retryState: retryState), &change)
     }
 
     /// The next attempt gets heartbeat details in one answer with the input.
@@ -242,7 +252,7 @@ package struct ActivityPart: RunPart {
 
     /// Schedules the next attempt, or returns why there is none.
     private func retry(
-        at index: Int, after failure: [UInt8], _ change: borrowing Change
+        at index: Int, after failure: [UInt8], mustPause: Bool = false, _ change: borrowing Change
     ) -> Temporal.RetryState {
         var activity = self[index]
         if activity.cancelRequestedEventID > 0 { return .cancelRequested }
@@ -262,7 +272,7 @@ package struct ActivityPart: RunPart {
                 decision = .after(milliseconds: 0)
             }
         }
-        if decision == .never(.maximumAttemptsReached), pausesWhenExhausted(activity, change) {
+        if mustPause || decision == .never(.maximumAttemptsReached) && pausesWhenExhausted(activity, change) {
             reached("a step pauses, because its attempts are used up")
             activity.pause = ActivityPause(exhaustedAt: change.now, id: change.index.rawValue)
             decision = .after(milliseconds: 0)

@@ -63,7 +63,11 @@ extension PendingActivity {
 
     /// It has used up its attempts, and waits for an answer. `attempt` is then the last one that has run.
     package var isExhausted: Bool { pause?.pauseID ?? 0 != 0 }
-    package var isSingleAttempt: Bool { attributes.retryPolicy?.maximumAttempts == 1 }
+    /// No job repeats it without consent. A step whose result is lost has acted, and counts as one.
+    package var isSingleAttempt: Bool {
+        attributes.retryPolicy?.maximumAttempts == 1
+            || isExhausted && Temporal.Failure(reading: lastFailure)?.typeName == StepPause.unstorableType
+    }
 
     /// Nobody has seen the last attempt end by itself.
     package var isOutcomeUnknown: Bool { Temporal.Failure(reading: lastFailure)?.leavesOutcomeUnknown ?? false }

@@ -86,6 +86,9 @@ struct Explanation {
     private var endpoint: String { "Nexus endpoint \"\(Self.short(group.activity))\"" }
     private var tasks: String { QueueName(group).isForActivities ? "activities" : "workflow tasks" }
 
+    /// The type of failure by which our SDKs pause a compensation.
+    private static let unknownKey = "UnknownKey"
+
     private static func short(_ name: String) -> String { name.shortened(to: 100) }
 
     /// The first line of the failure's message, after its type.
@@ -126,6 +129,8 @@ struct Explanation {
             case Wait.timeout: return "The workflow task of \(type) keeps timing out\(failure())"
             default: return "The \(isSwift ? "code" : "workflow task") of \(type) keeps failing\(failure(group.cause))"
             }
+        case .stepPaused where group.cause == Self.unknownKey:
+            return "Step \(name) cannot know its idempotency key, and is paused\(failure())"
         case .stepPaused: return "Step \(name) has used up its attempts, and is paused\(failure(group.cause))"
         case .stepInDoubt where group.cause == StepPause.unstorableType:
             return "Step \(name) has acted, and is paused\(failure(group.cause))"
@@ -194,6 +199,8 @@ struct Explanation {
         case .stepPaused:
             return
                 "Fix what the step depends on, and retry it. Or complete it with a result. Fail it only if it has not acted, and is no compensation."
+        case .stepInDoubt where group.cause == StepPause.unstorableType:
+            return "Complete it with its result. If it uses its idempotency key, you can fix the cause and retry it."
         case .stepInDoubt:
             return "Find out whether each has acted. If so, complete it with its result. If not, retry it or fail it."
         case .stepOverdue:

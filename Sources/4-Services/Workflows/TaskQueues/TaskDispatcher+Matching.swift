@@ -10,14 +10,12 @@ extension TaskDispatcher {
     func match(_ queue: TaskQueue) {
         var wakeAt = Nanoseconds.max
         while let entry = next(of: queue, &wakeAt) {
-            if queue.watches != nil, queue.pollers.isEmpty {
-                wakeAt = min(wakeAt, notices.announce(priority: entry.stored.priority.level, in: queue))
+            if let until = choosePoller(for: entry, in: queue) {
+                wakeAt = min(wakeAt, until)
                 break
             }
-            if let run = engine.run(entry.stored.position.run),
-                let until = queue.choosePoller(for: entry.task, of: run, now: now)
-            {
-                wakeAt = min(wakeAt, until)
+            if queue.watches != nil, queue.pollers.isEmpty {
+                wakeAt = min(wakeAt, notices.announce(priority: entry.stored.priority.level, in: queue))
                 break
             }
             if queue.key.kind == .admission { admit(entry, of: queue) } else { handOut(entry, of: queue) }

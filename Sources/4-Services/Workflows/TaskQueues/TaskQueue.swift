@@ -149,8 +149,7 @@ package final class TaskQueue {
     /// `Polls` will soon start the timers of the polls that have none.
     var hasUntimedPolls = false
     var pacing = TaskPacing()
-    /// Until then, a task that older workers must not have waits for the next poll of a newer one.
-    var newerWorkerExpectedUntil: Nanoseconds = 0
+    var mixed = MixedWorkers()
     /// When a task of this sticky queue last reported a backlog to its worker.
     var hintedAt: Nanoseconds?
     /// Matches again when the rate allows it.

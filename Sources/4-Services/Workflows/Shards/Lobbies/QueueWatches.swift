@@ -72,6 +72,10 @@ final class QueueWatches {
         return watch
     }
 
+    func first(priority: Int32, readerOf format: UInt32) -> Watch? {
+        lines[Int(priority)...].joined().first { $0.poller.sdkFormat >= format && contains($0) }
+    }
+
     /// Checks the next watch in round-robin order, and returns it if the parked polls of other lobbies are starving it.
     func findPassedOver(now: Nanoseconds) -> Watch? {
         let level = lines.count - 1

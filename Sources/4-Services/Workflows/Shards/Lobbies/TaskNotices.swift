@@ -105,6 +105,13 @@ final class TaskNotices {
         return watches.nextExpiry
     }
 
+    /// Tells one worker that reads this format of our SDKs. Returns false if none watches for such a task.
+    func announce(priority: Int32, in queue: TaskQueue, toReaderOf format: UInt32) -> Bool {
+        guard let watch = queue.watches?.first(priority: priority, readerOf: format) else { return false }
+        answer(watch, in: queue, with: TaskNotice(taskCount: 1, priority: priority))
+        return true
+    }
+
     /// Without invitations, the first lobby that parks its polls would get all tasks.
     func didServe(_ poller: Poller, in queue: TaskQueue) {
         guard let visit = poller.call.visit, visit.stayMilliseconds >= Lobby.parkedMillisecondsMax,

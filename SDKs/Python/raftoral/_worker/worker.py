@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 TICK_SECONDS = 0.1
 # How often a worker asks for the limits of its namespace.
 LIMITS_SECONDS = 30
+# The server gives the tasks of a run with history format 2 only to workers whose key ends so.
+_FORMAT_SUFFIX = "/raftoral-2"
 
 
 class ServeOptions(ConnectOptions, total=False):
@@ -46,12 +48,13 @@ class Worker:
         self.schedules = app._schedules if is_deployed else {}
         self.app, self.client, self.channel, self.loop = app, client, client.channel, client.channel.loop
         self.lease, self.grace = app._lease, seconds(options.get("grace", 20))
-        self.key, self.is_stopping = str(uuid.uuid4()), False
+        instance = uuid.uuid4()
+        self.key, self.is_stopping = f"{instance}{_FORMAT_SUFFIX}", False
         if isinstance(extra := options.get("queues", ()), str) or options.get("slots", 1) < 1:
             raise ValueError("give `queues` a list of names, and `slots` a number above 0")
         self.queues = list(dict.fromkeys([app.queue, *extra]))
         self.sticky_queue: dict[str, Any] = {
-            "name": f"{client.identity}-{self.key}",
+            "name": f"{client.identity}-{instance}",
             "kind": enum_value("TASK_QUEUE_KIND_STICKY"),
             "normal_name": app.queue,
         }

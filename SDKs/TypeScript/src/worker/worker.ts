@@ -22,12 +22,15 @@ export const SERVE_OPTIONS = [...CONNECT_OPTIONS, "queues", "slots", "cache", "g
 const TICK_MILLISECONDS = 100;
 // How often a worker asks for the limits of its namespace.
 const LIMITS_MILLISECONDS = 30_000;
+// The server gives the tasks of a run with history format 2 only to workers whose key ends so.
+const FORMAT_SUFFIX = "/raftoral-2";
 
 export class Worker implements Host {
   readonly logger = this.client.settings.logger;
-  readonly key = randomUUID();
+  private readonly instance = randomUUID();
+  readonly key = this.instance + FORMAT_SUFFIX;
   readonly stickyQueue = {
-    name: `${this.client.identity}-${this.key}`,
+    name: `${this.client.identity}-${this.instance}`,
     kind: api.TaskQueueKind.STICKY,
     normalName: this.app.queue,
   };

@@ -112,6 +112,8 @@ place "$fresh" Sources/1-Foundations/Protobuf/Generated FieldNumbers.swift
 # The messages of the SDKs.
 "$(scripts/venv.sh Examples)" -B scripts/generators/sdk_descriptors.py "$fresh/own.bin" >"$fresh/messages.binpb"
 place "$fresh" SDKs/Python/raftoral/_wire messages.binpb
+"$(scripts/venv.sh Examples)" -B scripts/generators/sdk_stub.py "$fresh/messages.binpb" >"$fresh/schema_types.pyi"
+place "$fresh" SDKs/Python/raftoral/_wire schema_types.pyi
 
 # What server reflection serves: the descriptions of all services, as one FileDescriptorSet.
 protoc --proto_path=proto --proto_path=proto/temporal --include_imports --descriptor_set_out="$fresh/descriptors.bin" raftoral.proto \

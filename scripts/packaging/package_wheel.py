@@ -54,7 +54,7 @@ def write_wheel(program: Program, folder: Path, system: str, program_files: dict
         + f"Requires-Python: >={'3.9' if program_files else oldest}\nDescription-Content-Type: text/markdown\n\n"
         + (DESCRIPTION + USAGE if program_files else project["description"])
     )
-    sources = sorted(path for path in SDK.glob("raftoral/**/*") if path.suffix in (".py", ".typed", ".binpb"))
+    sources = sorted(path for path in SDK.glob("raftoral/**/*") if path.suffix in (".py", ".pyi", ".typed", ".binpb"))
     is_pure = str(not program_files).lower()
     files = {
         **{str(path.relative_to(SDK)): path.read_bytes() for path in sources},

@@ -1,22 +1,18 @@
-"""Temporal's messages. Their pool is private, so they work with any current `protobuf`, and beside `temporalio`."""
+"""Builds the messages that many files need."""
 
 import functools
 from datetime import timedelta
-from importlib import resources
 from typing import Any, TypeAlias
 
-from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
+from google.protobuf import message_factory
+
+from . import schema as pb
+from .pool import pool as pool  # noqa: PLC0414
 
 # The classes are made at run time.
 Message: TypeAlias = Any
 # Seconds, or a span.
 Duration: TypeAlias = float | timedelta
-
-pool = descriptor_pool.DescriptorPool()
-for _file in descriptor_pb2.FileDescriptorSet.FromString(
-    resources.files(__package__).joinpath("messages.binpb").read_bytes()
-).file:
-    pool.AddSerializedFile(_file.SerializeToString())
 
 _SERVICES = {"GetWorkerLimits": "raftoral.WorkflowService"}
 
@@ -59,10 +55,10 @@ def duration(span: Duration) -> dict[str, int]:
     return {"seconds": whole, "nanos": nanos}
 
 
-Payloads = message_type("common.v1.Payloads")
-_Command = message_type("command.v1.Command")
+Payloads = pb.Payloads
 
 
-def command(kind: str, /, **attributes: object) -> Message:
+def command(kind: str, /, **attributes: object) -> pb.Command:
     """A command such as `start_timer`."""
-    return _Command(command_type=enum_value(f"COMMAND_TYPE_{kind.upper()}"), **{f"{kind}_command_attributes": attributes})
+    fields: dict[str, Any] = {f"{kind}_command_attributes": attributes}
+    return pb.Command(command_type=enum_value(f"COMMAND_TYPE_{kind.upper()}"), **fields)

@@ -21,6 +21,8 @@ export class App {
   /** @internal */
   readonly build?: string;
   /** @internal */
+  readonly isStrict: boolean;
+  /** @internal */
   readonly lease: number;
   /** @internal */
   readonly onMaxAttempts: StepOptions["onMaxAttempts"];
@@ -37,11 +39,12 @@ export class App {
    */
   constructor(
     readonly queue: string,
-    options: { build?: string; lease?: Duration; onMaxAttempts?: "pause" | "fail" } = {},
+    options: { build?: string; lease?: Duration; onMaxAttempts?: "pause" | "fail"; strict?: boolean } = {},
   ) {
-    checkNames(options, ["build", "lease", "onMaxAttempts"]);
+    checkNames(options, ["build", "lease", "onMaxAttempts", "strict"]);
+    this.isStrict = Boolean(options.strict);
     checkChoice(options.onMaxAttempts);
-    this.onMaxAttempts = options.onMaxAttempts;
+    this.onMaxAttempts = options.onMaxAttempts ?? (this.isStrict ? "pause" : undefined);
     this.build = options.build;
     this.lease = milliseconds(options.lease ?? "10s");
     if (!queue || this.lease < 1_000 || this.lease > 120_000) {

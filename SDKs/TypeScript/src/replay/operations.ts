@@ -13,6 +13,7 @@ import { labelled, unpack, validated } from "../wire/values";
 import type { StepID } from "./ids";
 import type { Run } from "./run";
 import { currentScope } from "./scopes";
+import { Variables } from "./variables";
 
 const STEP_OPTIONS = ["attempts", "timeout", "backoff", "backoffMax", "lease", "queue", "onMaxAttempts", "schema"];
 const TICKET = labelled("raftoral/ticket");
@@ -149,6 +150,10 @@ export class Step extends Activity {
   ticket: string;
   readonly hasKey: boolean;
   isCompensation = false;
+  /** The step of `ctx.now`. Its result is the time at which the server has started the attempt. */
+  isClock = false;
+  /** What the body sees: the stores of the code that has made the step. */
+  variables = new Variables();
   /** Of a bound step, also if it was cancelled too late. */
   storedResult?: Payloads;
 

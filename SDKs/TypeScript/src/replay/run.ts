@@ -32,6 +32,8 @@ export class Run {
   /** Its keys derive from this: the run that resets and repairs have started from, or what its parent or predecessor has chosen. */
   originalId = "";
   queue = "";
+  /** The history format and the strictness with which the run began. */
+  rules: { readonly format: number; readonly isStrict: boolean } = { format: 1, isStrict: false };
   header?: api.Header;
   readonly open = new Map<string, Operation>();
   readonly unsent = new Set<Operation>();

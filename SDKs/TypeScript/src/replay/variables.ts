@@ -1,0 +1,20 @@
+// The stores of all `AsyncLocalStorage` objects. A step sees those of its function, and a function sees those of no caller.
+
+import { AsyncResource } from "node:async_hooks";
+
+/** The stores as they were when it was made. */
+export class Variables {
+  private readonly resource = new AsyncResource("raftoral");
+
+  /** Each call has a resource of its own, because `enterWith` changes the current one. */
+  enter<T>(work: () => T): T {
+    return this.resource.runInAsyncScope(() => new AsyncResource("raftoral").runInAsyncScope(work));
+  }
+}
+
+const root = new Variables();
+
+/** Calls `work` without the stores of the caller. */
+export function detached<T>(work: () => T): T {
+  return root.enter(work);
+}

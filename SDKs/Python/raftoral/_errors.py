@@ -42,7 +42,7 @@ class RunFailed(Reported):
 
 
 class TimedOut(Failed, TimeoutError):
-    """`Context.receive` has waited in vain."""
+    """Raised when no signal arrives before the timeout of `Context.receive`."""
 
 
 class UsageError(RuntimeError):
@@ -51,6 +51,14 @@ class UsageError(RuntimeError):
 
 class Mismatch(UsageError):
     """The code does not fit the history of its run."""
+
+
+class Unstorable(UsageError):
+    """A value cannot be stored, or a strict app would not get it back as it is."""
+
+
+class Unfit(UsageError, ValueError):
+    """A stored value does not fit the type hint with which it is read."""
 
 
 class CallError(Exception):

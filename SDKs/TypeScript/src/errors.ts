@@ -36,6 +36,12 @@ export class UsageError extends NamedError {}
 /** @internal The code does not fit the history of its run. */
 export class Mismatch extends UsageError {}
 
+/** @internal A value cannot be stored, or a strict app would not get it back as it is. */
+export class Unstorable extends UsageError {}
+
+/** @internal A stored value does not fit the schema with which it is read. */
+export class Unfit extends UsageError {}
+
 /** The cluster has refused a call, or has not answered in time. `code` names the status of gRPC, such as `NOT_FOUND`. */
 export class CallError extends NamedError {
   constructor(

@@ -2,11 +2,12 @@
 
 import os
 import traceback
-from typing import TypeVar
+from typing import Any, TypeVar
 
-from .._errors import Failed, Reported, UsageError
+from .._errors import Failed, Reported, Unfit, Unstorable, UsageError
 from . import values
 from .messages import Message, message_type
+from .rules import FORMAT_1, Rules
 
 # The characters of a failure's message, and of its traceback. The rest is cut.
 FAILURE_TEXT_LENGTH_MAX = 8_000
@@ -33,12 +34,12 @@ def _text(value: object) -> str:
         return "(its __str__ fails)"
 
 
-def failure_of(error: BaseException, depth: int = 0) -> Message:
+def failure_of(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0) -> Message:
     """A failure from the history stays as it is, so that the run's failure names its step."""
-    return error._failure if isinstance(error, Reported) and error._failure is not None else new_failure(error, depth)
+    return error._failure if isinstance(error, Reported) and error._failure is not None else new_failure(error, rules, depth)
 
 
-def new_failure(error: BaseException, depth: int = 0) -> Message:
+def new_failure(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0) -> Message:
     frames = [frame for frame in traceback.extract_tb(error.__traceback__) if not is_own_file(frame.filename)]
     failure = Failure(
         message=_text(error.message or error if isinstance(error, Failed) else error)[:FAILURE_TEXT_LENGTH_MAX],
@@ -48,15 +49,18 @@ def new_failure(error: BaseException, depth: int = 0) -> Message:
     if isinstance(error, Failed):
         failure.application_failure_info.type = _text(error.type or type(error).__name__)
         try:
-            values.check_size(details := values.pack(*error.details), "the list of details", DETAIL_BYTE_COUNT_MAX)
+            details = rules.pack_all(error.details, "a detail of a failure")
+            values.check_size(details, "the list of details", DETAIL_BYTE_COUNT_MAX)
             failure.application_failure_info.details.CopyFrom(details)
         except UsageError as problem:
             failure.message += f" ({_text(problem)})"
+    elif isinstance(error, Unfit | Unstorable):
+        failure.application_failure_info.type = UsageError.__name__
     if not depth and (step_id := vars(error).get("_unfit_step_id")):
         failure.application_failure_info.type = _UNFIT_RESULT
         failure.message = f"the value of {step_id} does not fit its type hint: {' '.join(failure.message.split())}"
     if error.__cause__ is not None and depth < _CAUSE_COUNT_MAX:
-        failure.cause.CopyFrom(failure_of(error.__cause__, depth + 1))
+        failure.cause.CopyFrom(failure_of(error.__cause__, rules, depth + 1))
     return failure
 
 
@@ -66,13 +70,13 @@ def ending(kind: str, message: str) -> Message:
     return Failure(message=message, **({info: {}} if info else {"application_failure_info": {"type": kind}}))
 
 
-def error_of(kind: type[E], subject: str, failure: Message) -> E:
+def error_of(kind: type[E], subject: str, failure: Message, rules: Rules = FORMAT_1) -> E:
     cause = failure
     while cause.WhichOneof("failure_info") in ("activity_failure_info", "child_workflow_execution_failure_info"):
         cause = cause.cause
     info = cause.application_failure_info
     try:
-        details = [values.take(payload) for payload in info.details.payloads]
+        details = [rules.take(payload, Any, "a detail of a failure") for payload in info.details.payloads]
     except (UsageError, ValueError):
         details = []
     error = kind(cause.message, *details, type=info.type or _ENDINGS.get(cause.WhichOneof("failure_info"), "Failed"))

@@ -9,7 +9,7 @@ import typing
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import Any
 
-from .._errors import UsageError
+from .._errors import Unstorable, UsageError
 from .messages import Message, Payloads
 
 HAS_PYDANTIC = importlib.util.find_spec("pydantic") is not None
@@ -42,7 +42,7 @@ def to_json(value: object) -> bytes:
         # A lone surrogate becomes the escape that JSON has for it.
         return text.encode(errors="backslashreplace")
     except Exception as error:
-        raise UsageError(
+        raise Unstorable(
             f"a value of the type {type(value).__name__} cannot be stored: {error}. Use JSON's types, bytes, or what pydantic converts"
         ) from error
 
@@ -67,7 +67,7 @@ def pack(*values: object) -> Message:
 
 def check_size(message: Message, what: str, byte_count_max: int) -> None:
     if (size := message.ByteSize()) > byte_count_max:
-        raise UsageError(f"{what} has {size} bytes, and may have {byte_count_max}: store it elsewhere, and pass its address")
+        raise Unstorable(f"{what} has {size} bytes, and may have {byte_count_max}: store it elsewhere, and pass its address")
 
 
 def _is_of_json(hint: Any) -> bool:

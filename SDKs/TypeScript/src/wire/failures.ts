@@ -3,8 +3,9 @@
 import { inspect, types } from "node:util";
 import { Failed, UsageError } from "../errors";
 import { decode, encode, has, type Init } from "./protobuf";
+import { FORMAT_1 } from "./rules";
 import type { Failure, Payloads } from "./schema";
-import { checkSize, pack, sizeOf, take } from "./values";
+import { checkSize, sizeOf } from "./values";
 
 // The characters of a failure's message, and of its stack. The rest is cut.
 const FAILURE_TEXT_LENGTH_MAX = 8_000;
@@ -21,17 +22,17 @@ const recorded = new WeakMap<object, Failure>();
 export const unfitResults = new WeakSet<object>();
 
 /** A failure from the history stays as it is, because a repair finds the failed step by it. */
-export function failureOf(error: unknown, depth = 0): Init<Failure> {
-  return recorded.get(error as object) ?? newFailure(error, depth);
+export function failureOf(error: unknown, rules = FORMAT_1, depth = 0): Init<Failure> {
+  return recorded.get(error as object) ?? newFailure(error, rules, depth);
 }
 
-export function newFailure(thrown: unknown, depth = 0): Init<Failure> {
+export function newFailure(thrown: unknown, rules = FORMAT_1, depth = 0): Init<Failure> {
   const isError = thrown instanceof Error || types.isNativeError(thrown);
   const error: Error = isError ? thrown : { name: "Error", message: typeof thrown === "string" ? thrown : inspect(thrown) };
   let message = String(error.message).slice(0, FAILURE_TEXT_LENGTH_MAX);
   let details: Payloads | undefined;
   try {
-    details = error instanceof Failed ? pack(...error.details) : undefined;
+    details = error instanceof Failed ? rules.pack(error.details, "a detail of a failure") : undefined;
     if (details) checkSize(sizeOf(details), "the list of details", DETAIL_BYTE_COUNT_MAX);
   } catch (problem) {
     [message, details] = [`${message} (${problem})`, undefined];
@@ -45,7 +46,7 @@ export function newFailure(thrown: unknown, depth = 0): Init<Failure> {
       details,
       nonRetryable: thrown instanceof Failed || thrown instanceof UsageError,
     },
-    cause: error.cause !== undefined && depth < CAUSE_COUNT_MAX ? failureOf(error.cause, depth + 1) : undefined,
+    cause: error.cause !== undefined && depth < CAUSE_COUNT_MAX ? failureOf(error.cause, rules, depth + 1) : undefined,
   };
 }
 
@@ -54,7 +55,7 @@ export function ending(type: string, message: string): Init<Failure> {
   return type in ENDINGS ? { message, [ENDINGS[type]]: {} } : { message, applicationFailureInfo: { type } };
 }
 
-export function errorOf(kind: typeof Failed, subject: string, given: Init<Failure>): Failed {
+export function errorOf(kind: typeof Failed, subject: string, given: Init<Failure>, rules = FORMAT_1): Failed {
   const failure = decode("Failure", encode("Failure", given));
   let cause = failure;
   while (has(cause, "activityFailureInfo") || has(cause, "childWorkflowExecutionFailureInfo")) cause = cause.cause;
@@ -62,7 +63,7 @@ export function errorOf(kind: typeof Failed, subject: string, given: Init<Failur
   const type = info.type || Object.keys(ENDINGS).find((name) => has(cause, ENDINGS[name])) || "Failed";
   let details: unknown[] = [];
   try {
-    details = info.details.payloads.map(take);
+    details = rules.unpackAll(info.details);
   } catch {
     // Without the codec, the message is still of use.
   }

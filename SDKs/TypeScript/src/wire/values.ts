@@ -1,6 +1,6 @@
 // Values as Temporal's payloads: `json/plain`, `binary/plain`, and `binary/null` for `undefined`.
 
-import { UsageError } from "../errors";
+import { Unfit, Unstorable, UsageError } from "../errors";
 import type { Schema } from "../options";
 import type { Payload, Payloads } from "./schema";
 
@@ -28,7 +28,7 @@ export function toJson(value: unknown): string {
   try {
     return (typeof value === "object" ? JSON.stringify(value, refuseLoss) : JSON.stringify(refuseLoss("", value))) ?? "null";
   } catch (error) {
-    throw new UsageError(`a value cannot be stored: ${(error as Error).message}. Use JSON's types, or one Uint8Array`);
+    throw new Unstorable(`a value cannot be stored: ${(error as Error).message}. Use JSON's types, or one Uint8Array`);
   }
 }
 
@@ -61,7 +61,7 @@ export function unpack(packed: Payloads): unknown {
 export async function validated<T>(value: unknown, schema: Schema<T>, what: string, errors?: WeakSet<object>): Promise<T> {
   const result = await schema["~standard"].validate(value);
   if (!result.issues) return result.value;
-  const error = new UsageError(`${what} does not fit its schema: ${result.issues.map((issue) => issue.message).join("; ")}`);
+  const error = new Unfit(`${what} does not fit its schema: ${result.issues.map((issue) => issue.message).join("; ")}`);
   errors?.add(error);
   throw error;
 }
@@ -72,5 +72,5 @@ export function sizeOf(packed: Payloads): number {
 
 export function checkSize(size: number, what: string, byteCountMax: number): void {
   if (size <= byteCountMax) return;
-  throw new UsageError(`${what} has ${size} bytes, and may have ${byteCountMax}: store it elsewhere, and pass its address`);
+  throw new Unstorable(`${what} has ${size} bytes, and may have ${byteCountMax}: store it elsewhere, and pass its address`);
 }

@@ -91,12 +91,14 @@ class App:
         build: str | None = None,
         lease: Duration = 10,
         on_max_attempts: Literal["pause", "fail"] | None = None,
+        strict: bool = False,
     ) -> None:
         if not queue or not 1 <= seconds(lease) <= 120:
             raise ValueError("an app needs the name of a queue, and a lease from 1 to 120 s")
         check_choice(on_max_attempts)
         self.queue, self._build, self._lease = queue, build, seconds(lease)
-        self._on_max_attempts = on_max_attempts
+        self._on_max_attempts = on_max_attempts or ("pause" if strict else None)
+        self._is_strict = strict
         self._functions: dict[str, Function[..., Any]] = {}
         self._schedules: dict[str, str | timedelta] = {}
         self._clients: list[Client] = []

@@ -1,5 +1,6 @@
 """Steps, activities and children, with their options."""
 
+import contextvars
 from collections.abc import Awaitable, Callable, Coroutine
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypedDict, TypeVar, Unpack, overload
@@ -101,6 +102,7 @@ class Calls:
         operation_id, has_key = step_id(run, name, self._name is not None)
         step = Step(run, operation_id, name)
         step.call, step.options, step.has_key = (body, args, kwargs), self._options, has_key
+        step.hint, step.variables = hint, contextvars.copy_context()
         if self._undo is not None:
             if not (saga := run.open_saga()):
                 run.refuse("the option undo works only within `async with ctx.saga()`: give a handler a saga of its own")

@@ -119,12 +119,22 @@ class Step(Activity):
     """Its input is a random ticket, by which a worker knows that its closure is of the same history as the task."""
 
     call: tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]
+    # The context variables of the code that has called it.
+    variables: contextvars.Context
+    hint: Any = Any
     ticket = b""
     has_key = True
     compensation: "Compensation | None" = None
     is_eager = False
     # Of a bound step, also if it was cancelled too late.
     stored_result: Message = None
+
+    def context_over(self, base: contextvars.Context) -> contextvars.Context:
+        """The context of one attempt: the function's variables, and those of `base` that the function has not set."""
+        context = base.copy()
+        for variable, value in self.variables.items():
+            context.run(variable.set, value)
+        return context
 
     def end(self, result: Message = None, error: BaseException | None = None) -> None:
         if self.is_bound:

@@ -18,6 +18,7 @@ from .._wire.messages import Message, Payloads, command, duration, enum_value, m
 from .ids import StepIDs
 from .loop import IO_REMEDY, Future, RunLoop, Task, scopes
 from .operations import Operation, Timer
+from .rules import Rules
 from .updates import Updates
 
 if TYPE_CHECKING:
@@ -54,6 +55,12 @@ class Run(RunLoop):
     queue: str
     # A copy only answers queries and supplies the bodies of steps.
     is_copy = False
+    rules = Rules(1, False)
+    # The attempts that use its closures.
+    hold_count = 0
+    is_eviction_due = False
+    # The size of its history, with the results that are on their way there.
+    byte_count = 0
 
     def __init__(self, host: Host, workflow_id: str) -> None:
         super().__init__(workflow_id)
@@ -199,7 +206,26 @@ class Run(RunLoop):
         """The search attributes that the next run inherits."""
         return {}
 
+    def take_room(self, byte_count: int, history_byte_count_max: int) -> bool:
+        """Sets room aside for a result, unless that would overrun the history."""
+        if self.byte_count + byte_count > 0.95 * history_byte_count_max:
+            return False
+        self.byte_count += byte_count
+        return True
+
+    def hold(self) -> None:
+        """Delays an eviction until `release`, because its `finally` blocks could change what an attempt reads."""
+        self.hold_count += 1
+
+    def release(self) -> None:
+        self.hold_count -= 1
+        if self.is_eviction_due and not self.hold_count:
+            asyncio.get_running_loop().call_soon(self.evict)
+
     def evict(self) -> None:
+        self.is_eviction_due = bool(self.hold_count)
+        if self.is_eviction_due:
+            return
         super().evict()
         # Without these cycles, most of the run is freed before the garbage collector looks.
         self.step_ids.last.clear()

@@ -1,6 +1,7 @@
 """Compensations that run when a block fails or is cancelled."""
 
 import asyncio
+import contextvars
 import dataclasses
 import inspect
 from collections.abc import Callable
@@ -30,6 +31,7 @@ class Compensation:
     is_interrupted: bool = False
     # The step that has it as its option `undo`, and the type of that step's result.
     binding: tuple[Step, Any] | None = None
+    variables: contextvars.Context = dataclasses.field(default_factory=contextvars.copy_context)
 
     def reads(self, member: str) -> bool:
         return {"attempt", member} <= set(getattr(getattr(unwrapped(self.call[0]), "__code__", None), "co_names", ()))
@@ -154,6 +156,7 @@ class Saga:
             step = Step(self.run, compensation.id, compensation.name)
             step.call, step.options = compensation.call, compensation.options
             step.has_key, step.compensation = compensation.has_key, compensation
+            step.variables = compensation.variables
             await self.outlast([step])
             if failure := step.exception():
                 failures.append(failure)

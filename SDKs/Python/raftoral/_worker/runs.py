@@ -28,6 +28,7 @@ class Runs:
     def __init__(self, worker: "Worker", cached_count: int) -> None:
         self.worker, self.cache = worker, Cache(cached_count)
         self.turns: dict[str, Turn] = {}
+        self.tasks = self.turns
         # Those who wait for the next replay of a run, while one is under way.
         self.replays: dict[tuple[str, str], list[Replayed]] = {}
         self.shortcuts: dict[str, tuple[asyncio.Future[Message], float]] = {}

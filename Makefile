@@ -78,6 +78,7 @@ check: deps ## import directions, dead files, words, public API, formatting, for
 	@python3 -B scripts/checks/check_imports.py
 	@python3 -B scripts/checks/check_sources.py
 	@python3 -B scripts/checks/check_structure.py
+	@python3 -B scripts/checks/check_sdk_layers.py
 	@scripts/packaging/build-typescript.sh && python3 -B scripts/checks/check_sdk_api.py
 	@swift format lint --strict --recursive $(SWIFT_SOURCES)
 	@scripts/generate-proto.sh --check

@@ -1,0 +1,6 @@
+"""Names that the SDKs and the server agree on."""
+
+# The signal that stores a batch of a stream.
+STREAM_SIGNAL = "raftoral/stream"
+# The header that keeps a run's first workflow task from the workers of 0.5.0.
+FORMAT_HEADER = "raftoral-format-2"

@@ -1,13 +1,26 @@
 import { Client } from "./client/client";
+import { Clients } from "./client/clients";
 import { type Body, Definition } from "./client/definition";
+import { disposable } from "./client/disposable";
 import { UsageError } from "./errors";
 import type { ConnectOptions, Duration, Schema, ServeOptions, StepOptions } from "./options";
 import { isIsolated } from "./replay/isolation";
 import { checkChoice } from "./replay/operations";
+import { checkRuntime } from "./replay/runtime";
+import type { Carried } from "./stored";
 import type { Connection, Context, DurableFunction, Signal, Stored } from "./types";
 import { milliseconds } from "./wire/durations";
 import { CONNECT_OPTIONS, checkNames, Settings } from "./wire/settings";
 import { SERVE_OPTIONS, Worker } from "./worker/worker";
+
+/** Other tools read the first of six fields as seconds. Here the last is the year, and "any year" is hardly meant. */
+function scheduleDoubt(name: string, schedule: unknown): string | undefined {
+  if (!/^\s*((CRON_)?TZ=\S+\s+)?([^\s=#]+\s+){5}(?!\d{4})[^\s#]+\s*(#|$)/.test(String(schedule))) return undefined;
+  return (
+    `the schedule "${schedule}" of ${name} has 6 fields, so it begins with the minute and ends with the year: ` +
+    "write 5 fields from the minute on, or 7 from the second on"
+  );
+}
 
 /** Gives a signal a type, or a schema that checks its value. */
 export function signal<T = void>(name: string): Signal<Stored<T>, T>;
@@ -29,13 +42,17 @@ export class App {
   /** @internal */
   readonly definitions = new Map<string, Definition>();
   /** @internal */
-  private clients: Client[] = [];
+  readonly clients: Clients;
 
   /**
    * `build` pins each run to the build that began it. After `lease`, another worker takes over from one that has died.
    *
    * `onMaxAttempts` holds for steps that lack that option. Without it, the namespace decides. `serve` throws `UsageError` if the
    * app chooses to pause, and the server cannot.
+   *
+   * `strict` refuses what only may be wrong: a value that loses something when it is stored, and changed code that a replay cannot
+   * vouch for. It also makes "pause" the default of `onMaxAttempts`. A run stays as strict as it began. Choose it for a new app:
+   * `new App("orders", { strict: true })`.
    */
   constructor(
     readonly queue: string,
@@ -45,6 +62,7 @@ export class App {
     this.isStrict = Boolean(options.strict);
     checkChoice(options.onMaxAttempts);
     this.onMaxAttempts = options.onMaxAttempts ?? (this.isStrict ? "pause" : undefined);
+    this.clients = new Clients(queue, this.isStrict);
     this.build = options.build;
     this.lease = milliseconds(options.lease ?? "10s");
     if (!queue || this.lease < 1_000 || this.lease > 120_000) {
@@ -55,7 +73,7 @@ export class App {
   /** Makes a function durable. `schema` checks its input. `schedule` is a cron line or an interval. */
   function<A extends unknown[], R>(
     name: string,
-    body: (ctx: Context, ...args: A) => Promise<R>,
+    body: ((ctx: Context, ...args: A) => Promise<R>) & Carried<A>,
   ): DurableFunction<{ [K in keyof A]: Stored<A[K]> }, Stored<R>>;
   function<T, Input, R>(
     name: string,
@@ -71,6 +89,8 @@ export class App {
     checkNames(options, ["schema", "schedule"]);
     if (!name || typeof body !== "function") throw new UsageError('write app.function("name", async (ctx, input) => …)');
     if (this.definitions.has(name)) throw new UsageError(`the app '${this.queue}' has two functions '${name}': rename one`);
+    const doubt = scheduleDoubt(name, options.schedule);
+    if (doubt && this.isStrict) throw new UsageError(doubt);
     this.definitions.set(name, new Definition(this, name, this.queue, body, options));
     return this.definition(name);
   }
@@ -90,37 +110,43 @@ export class App {
   async serve(address?: string | readonly string[], options: ServeOptions = {}): Promise<Connection> {
     checkNames(options, SERVE_OPTIONS);
     const client = new Client(new Settings(address, options));
+    for (const { name, declared } of this.definitions.values()) {
+      const doubt = scheduleDoubt(name, declared.schedule);
+      if (doubt) client.settings.logger.warn(doubt);
+    }
     return this.open(client, new Worker(this, client, options));
   }
 
   /** @internal */
   async open(client: Client, worker?: Worker): Promise<Connection> {
     const disconnect = (): void => {
-      this.clients = this.clients.filter((other) => other !== client);
+      this.clients.remove(client);
       client.channel.close();
     };
     try {
+      if (worker) await checkRuntime();
       await client.open();
       await worker?.start();
     } catch (error) {
       disconnect();
       throw error;
     }
-    this.clients.push(client);
+    this.clients.add(client);
     let closing: Promise<void> | undefined;
-    return { close: () => (closing ??= Promise.resolve(worker?.stop()).finally(disconnect)) };
+    return disposable({
+      close: () => (closing ??= Promise.resolve(worker?.stop()).finally(disconnect)),
+      use: <T>(block: () => T) => this.clients.use(client, block),
+    });
   }
 
   /** @internal */
-  connected(): Client {
+  connected(preferred?: Client): Client {
     if (isIsolated()) {
       throw new UsageError(
         "a durable function cannot call the cluster itself: use ctx.child, ctx.startChild, ctx.send, or a step",
       );
     }
-    const client = this.clients.at(-1);
-    if (!client) throw new UsageError(`the app '${this.queue}' is not connected: await app.serve() or app.connect() first`);
-    return client;
+    return this.clients.choose(preferred);
   }
 
   /** @internal */

@@ -1,7 +1,5 @@
 // docs/functions/behavior.md describes each option.
 
-import type { Attempt, Signal } from "./types";
-
 /** Milliseconds, or a text such as "30m". */
 export type Duration = number | `${number}${"ms" | "s" | "m" | "h" | "d"}`;
 
@@ -26,6 +24,12 @@ export interface StepOptions {
   queue?: string;
   /** When its attempts are used up, "pause" waits for an operator, and "fail" throws `StepFailed`. The default is the app's. */
   onMaxAttempts?: "pause" | "fail";
+}
+
+/** The name of a signal, with the types of its value as it is received and as it is sent. */
+export interface Signal<Received, Sent = Received> {
+  readonly name: string;
+  readonly schema?: Schema<Received, Sent>;
 }
 
 export interface StartOptions<T = unknown> {
@@ -67,6 +71,22 @@ export interface ConnectOptions {
   tracing?: { context: object; propagation: object; trace: object; ROOT_CONTEXT: object };
   /** The default is `console`. */
   logger?: Logger;
+}
+
+/** One execution of a step. */
+export interface Attempt {
+  /** The idempotency key. It is the same for all attempts of the step, also after a repair. */
+  readonly key: string;
+  /** In a compensation, the key of the step that has it as an option, or that directly followed its `undo`. */
+  readonly undoneKey: string;
+  /** It counts from 1. */
+  readonly number: number;
+  readonly name: string;
+  readonly workflowId: string;
+  /** Aborts after a cancellation, a timeout, a lost lease, or the grace of a shutdown. */
+  readonly signal: AbortSignal;
+  /** Adds a value to the run's stream, without waiting. */
+  readonly emit: (value: unknown) => void;
 }
 
 export type Middleware = (attempt: Attempt, next: () => Promise<unknown>) => Promise<unknown>;

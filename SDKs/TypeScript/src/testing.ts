@@ -7,6 +7,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import type { App } from "./app";
 import { Client } from "./client/client";
+import { disposable } from "./client/disposable";
 import { UsageError } from "./errors";
 import type { Codec, Duration, ServeOptions } from "./options";
 import { replayFile } from "./testing/histories";
@@ -71,11 +72,14 @@ export async function serve(
       given.namespace = `test-${randomUUID()}`;
       await registerNamespace(new Settings(address, given), closers);
     }
+    const connections: Connection[] = [];
     for (const app of [apps].flat()) {
       clients.unshift(new StrictClient(new Settings(address, given), mistakes));
-      closers.push((await app.open(clients[0], new StrictWorker(app, clients[0], given))).close);
+      connections.unshift(await app.open(clients[0], new StrictWorker(app, clients[0], given)));
+      closers.push(connections[0].close);
     }
-    return { address, close, skip: (span) => clients[0].skip(span) };
+    const use = <T>(block: () => T): T => connections.reduce((inner, connection) => () => connection.use(inner), block)();
+    return disposable({ address, close, use, skip: (span: Duration) => clients[0].skip(span) });
   } catch (error) {
     await close();
     throw error;

@@ -1,45 +1,19 @@
 // What functions, steps and callers can do.
 
-import type { Duration, Logger, Schema, StartOptions, StepOptions } from "./options";
+import type { Attempt, Duration, Logger, Schema, Signal, StartOptions, StepOptions } from "./options";
+import type { Carried, Stored } from "./stored";
 
-/** A value as it returns from JSON: a `Date` has become a string. */
-export type Stored<T> = T extends Uint8Array
-  ? Uint8Array
-  : T extends { toJSON(): infer Converted }
-    ? Converted
-    : T extends bigint | symbol | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | ((...args: never[]) => unknown)
-      ? never
-      : T extends string | number | boolean
-        ? T
-        : T extends object
-          ? { [K in keyof T]: Stored<T[K]> }
-          : T;
+export type { Attempt, Signal, Stored };
 
-/** The name of a signal, with the types of its value as it is received and as it is sent. */
-export interface Signal<Received, Sent = Received> {
-  readonly name: string;
-  readonly schema?: Schema<Received, Sent>;
+declare global {
+  interface SymbolConstructor {
+    readonly asyncDispose: unique symbol;
+  }
 }
 
 /** The value that a sender has to give. */
 export type SignalValue<S> =
   S extends Signal<unknown, infer T> ? (undefined extends T ? [value?: T] : [value: T]) : [value?: unknown];
-
-/** One execution of a step. */
-export interface Attempt {
-  /** The idempotency key. It is the same for all attempts of the step, also after a repair. */
-  readonly key: string;
-  /** In a compensation, the key of the step that has it as an option, or that directly followed its `undo`. */
-  readonly undoneKey: string;
-  /** It counts from 1. */
-  readonly number: number;
-  readonly name: string;
-  readonly workflowId: string;
-  /** Aborts after a cancellation, a timeout, a lost lease, or the grace of a shutdown. */
-  readonly signal: AbortSignal;
-  /** Adds a value to the run's stream, without waiting. */
-  readonly emit: (value: unknown) => void;
-}
 
 export type StepBody<T = unknown> = (attempt: Attempt) => T | PromiseLike<T>;
 
@@ -89,18 +63,18 @@ export interface Context {
   saga<T>(block: (undo: Undo) => Promise<T>): Promise<T>;
 
   /** The handler must change nothing. It also answers after the run has ended. */
-  onQuery(name: string, handler: (...args: never[]) => unknown): void;
+  onQuery<A extends unknown[] = never[]>(name: string, handler: ((...args: A) => unknown) & Carried<A>): void;
   /** A validator that throws or returns false rejects the update without a trace. */
   onUpdate<A extends unknown[]>(
     name: string,
-    handler: (...args: A) => unknown,
+    handler: ((...args: A) => unknown) & Carried<A>,
     options?: { validator?: (...args: A) => unknown },
   ): void;
 
   /** Waits until no handler of an update is running. */
   waitForUpdates(): Promise<void>;
 
-  /** It is a step, so a replay gets the same time. */
+  /** The time of the server. It is a step, so a replay gets the same time. */
   now(): Promise<Date>;
   /** A replay repeats it. Readers of the history can compute it, so it is no secret. */
   random(): number;
@@ -154,4 +128,11 @@ export interface Handle<R> {
 export interface Connection {
   /** Running steps get `grace` to finish. */
   close(): Promise<void>;
+  /**
+   * Makes the starts and handles within `block` use this connection, and returns what `block` returns. An app needs that if it
+   * is connected to several namespaces or clusters at a time: `await acme.use(() => buy.start(order))`.
+   */
+  use<T>(block: () => T): T;
+  /** Lets `await using` close it. */
+  [Symbol.asyncDispose](): Promise<void>;
 }

@@ -1,30 +1,69 @@
 // What a durable function can do. types.ts describes each member.
 
-import { Definition } from "../client/definition";
 import { TimedOut } from "../errors";
 import type { Duration, Logger, Schema, StepOptions } from "../options";
 import type { Context, Racer, Signal, StepBody, Undo } from "../types";
-
 import { milliseconds } from "../wire/durations";
-
 import { CommandType, ParentClosePolicy } from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { pack, put, sizeOf } from "../wire/values";
+import type { Startable } from "./host";
 import { digest, uuid5 } from "./ids";
-import { isIsolated } from "./isolation";
-import { Activity, Child, checkOptions, Operation, Step, Wait } from "./operations";
+import { marker, PATCH_MARKER } from "./markers";
+import { Operation } from "./operation";
+import { Activity, Child, checkOptions, checkStep, Step, Wait } from "./operations";
 import type { Run } from "./run";
+import { callerOf } from "./runtime";
 import { type BoundUndo, boundStep, Saga } from "./saga";
 import { race } from "./scopes";
+import type { DrawKind } from "./seen";
 import type { Handler } from "./updates";
+import { attached } from "./variables";
 
 type Options = StepOptions & { schema?: Schema<unknown> };
+
+type Call = Exclude<keyof Context, "id" | "logger" | "shouldContinueAsNew">;
+
+/** Whether each call returns a promise. */
+const WAITS: Record<Call, boolean> = {
+  step: true,
+  activity: true,
+  child: true,
+  startChild: true,
+  sleep: true,
+  until: true,
+  receive: true,
+  send: true,
+  race: true,
+  saga: true,
+  waitForUpdates: true,
+  now: true,
+  onQuery: false,
+  onUpdate: false,
+  random: false,
+  uuid: false,
+  patched: false,
+  setAttributes: false,
+  continueAsNew: false,
+};
+const CALLS = Object.entries(WAITS) as [Call, boolean][];
+
+/** A bundle may have two copies of this package, so the class does not decide. */
+function isStartable(fn: unknown): fn is Startable {
+  return typeof (fn as Startable | undefined)?.startFields === "function";
+}
 
 export class RunContext implements Context {
   readonly #run: Run;
 
+  /** Each call first checks that the function itself makes it. It is bound, so that a function can take `{ step }`. */
   constructor(run: Run) {
     this.#run = run;
+    const calls = this as unknown as Record<Call, Handler>;
+    for (const [name, waits] of CALLS) {
+      const method = calls[name];
+      calls[name] = (...args) => (waits ? run.denial() : run.checkAccess()) ?? method.apply(this, args);
+    }
   }
 
   get id(): string {
@@ -32,14 +71,7 @@ export class RunContext implements Context {
   }
 
   get logger(): Logger {
-    const run = this.#run;
-    const writer =
-      (level: keyof Logger): Logger["info"] =>
-      (...parts) => {
-        // A logger reads the clock and does I/O, so it runs outside of the function.
-        if (!isIsolated() || !(run.isReplaying || run.isCopy)) setImmediate(() => run.host.logger[level](...parts));
-      };
-    return { debug: writer("debug"), info: writer("info"), warn: writer("warn"), error: writer("error") };
+    return this.#run.logger;
   }
 
   get shouldContinueAsNew(): boolean {
@@ -52,7 +84,7 @@ export class RunContext implements Context {
       const { undo, ...others } = options;
       return undo === undefined ? this.step(name, body, others) : boundStep(run, name, body, others, undo).promise;
     }
-    run.checkStep(name, body, options);
+    checkStep(run, name, body, options);
     const id = run.stepId(name);
     if (run.undos.length === 1) run.undos[0].undone = id;
     const step = new Step(run, id, name, body, options ?? {});
@@ -63,11 +95,10 @@ export class RunContext implements Context {
 
   activity(name: string, args: unknown[], options: Options = {}): Promise<never> {
     const run: Run = this.#run;
-    run.checkAccess();
     checkOptions(options);
     if ((options.queue ?? run.queue) === run.queue)
       run.refuse(`Temporal's workers have their own queue: give ${name} the option queue`);
-    const input = run.host.checked(pack(...args), `the input of ${name}`);
+    const input = run.store(args, `the input of ${name}`);
     const activity = new Activity(run, run.stepId(name).id, name, options, input);
     return Object.assign(activity, { schema: options.schema, inputByteCount: sizeOf(input) }).promise;
   }
@@ -82,14 +113,14 @@ export class RunContext implements Context {
 
   #beginChild(fn: unknown, args: unknown[], isAwaited: boolean): Promise<never> {
     const run: Run = this.#run;
-    if (!(fn instanceof Definition))
-      run.refuse("a child is what app.function or app.remote returns: run other code with ctx.step");
+    if (!isStartable(fn)) run.refuse("a child is what app.function or app.remote returns: run other code with ctx.step");
     const control = run.nextId(`child ${fn.name}`);
     // The parent's own id would grow with each generation. A reset starts a child with a generated id again.
     const { id = `${fn.name}-${uuid5(run.originalId, control)}`, reuse = !fn.chosen.id, delay, signal } = fn.chosen;
     if (delay || signal) run.refuse("a child can have no delay or signal: sleep before it, or send the signal after its start");
-    const input = run.host.checked(pack(...args), `the input of ${fn.name}`);
+    const input = run.store(args, `the input of ${fn.name}`);
     const header = run.headerFor(run.nextId(`keys ${fn.name} ${fn.chosen.id ?? ""} ${digest(input)}`));
+    if (fn.body) run.markFormat(header, input);
     const parentClosePolicy = isAwaited ? ParentClosePolicy.REQUEST_CANCEL : ParentClosePolicy.ABANDON;
     const child = new Child(run, control, {
       commandType: CommandType.START_CHILD_WORKFLOW_EXECUTION,
@@ -99,11 +130,15 @@ export class RunContext implements Context {
   }
 
   sleep(span: Duration): Promise<void> {
-    return new Wait(this.#run, this.#run.nextId("sleep"), milliseconds(span)).promise;
+    return new Wait(this.#run, "sleep", callerOf(this.sleep), milliseconds(span)).promise;
   }
 
   until(condition: () => boolean): Promise<void> {
-    const wait = new Wait(this.#run, this.#run.nextId("condition"));
+    return this.#until(attached(condition), callerOf(this.until));
+  }
+
+  #until(condition: () => boolean, line: () => string): Promise<void> {
+    const wait = new Wait(this.#run, "condition", line);
     wait.poll = () => this.#run.inspect(condition) && wait.end();
     this.#run.polled.add(wait);
     return wait.promise;
@@ -113,18 +148,13 @@ export class RunContext implements Context {
     const run = this.#run;
     const { name, schema }: Signal<unknown> = typeof signal === "string" ? { name: signal } : signal;
     checkNames(options, ["timeout", "default"]);
-    const wait = new Wait(
-      run,
-      run.nextId(`receive ${name}`),
-      options.timeout === undefined ? undefined : milliseconds(options.timeout),
-    );
+    const span = options.timeout === undefined ? undefined : milliseconds(options.timeout);
+    const wait = new Wait(run, `receive ${name}`, callerOf(this.receive), span);
+    wait.signalName = name;
     wait.schema = schema;
     wait.expire = () =>
       wait.end(options.default, !("default" in options) && new TimedOut(`the signal '${name}' has not arrived in time`));
-    wait.poll = () => {
-      const payload = run.signals.get(name)?.shift();
-      if (payload) wait.complete({ payloads: [payload] });
-    };
+    wait.poll = () => run.signals.offer(name, wait);
     run.polled.add(wait);
     return wait.promise;
   }
@@ -132,7 +162,7 @@ export class RunContext implements Context {
   send(id: string, signal: Signal<unknown> | string, ...[value]: unknown[]): Promise<void> {
     const signalName = typeof signal === "string" ? signal : signal.name;
     const control = this.#run.nextId(`signal ${signalName}`);
-    const input = this.#run.host.checked(pack(value), `the signal ${signalName}`);
+    const input = this.#run.store([value], `the signal ${signalName}`);
     const sending = new Operation(this.#run, control, {
       commandType: CommandType.SIGNAL_EXTERNAL_WORKFLOW_EXECUTION,
       signalExternalWorkflowExecutionCommandAttributes: { execution: { workflowId: id }, signalName, input, control },
@@ -142,55 +172,52 @@ export class RunContext implements Context {
   }
 
   race(racers: readonly Racer[]): Promise<never> {
-    this.#run.checkAccess();
     return race(this.#run, racers) as Promise<never>;
   }
 
   saga<T>(block: (undo: Undo) => Promise<T>): Promise<T> {
-    this.#run.checkAccess();
     return new Saga(this.#run).guard(block);
   }
 
-  onQuery(name: string, handler: (...args: never[]) => unknown): void {
-    this.#run.checkAccess();
-    this.#run.queries.set(name, handler);
+  onQuery(name: string, handler: unknown): void {
+    this.#run.queries.set(name, attached(handler as Handler));
   }
 
   onUpdate(name: string, handler: unknown, options: { validator?: unknown } = {}): void {
-    this.#run.checkAccess();
     checkNames(options, ["validator"]);
-    this.#run.ownUpdates().handlers.set(name, { handler: handler as Handler, validator: options.validator as Handler });
+    this.#run.ownUpdates().register(name, handler as Handler, options.validator as Handler);
   }
 
   async now(): Promise<Date> {
-    this.#run.checkAccess();
-    return new Date(await new Step(this.#run, this.#run.stepId("now"), "now", async () => new Date(), {}).promise);
+    const step = new Step(this.#run, this.#run.stepId("now"), "now", async () => new Date().toISOString(), {});
+    step.isClock = true;
+    return new Date(await step.promise);
   }
 
   random(): number {
-    return Number.parseInt(this.uuid().slice(-12), 16) / 2 ** 48;
+    return Number.parseInt(this.#draw("r").slice(-12), 16) / 2 ** 48;
   }
 
   uuid(): string {
-    return uuid5(this.#run.originalId, this.#run.nextId("uuid"));
+    return this.#draw("u");
+  }
+
+  /** Unchanged code draws the same values in all formats, so a reset to the first workflow task keeps them. */
+  #draw(kind: DrawKind): string {
+    const run = this.#run;
+    return uuid5(run.originalId, run.seen ? `uuid-${run.seen.draw(kind, run.isReplaying)}` : run.nextId("uuid"));
   }
 
   patched(name: string): boolean {
     const run = this.#run;
-    run.checkAccess();
     const isNew = run.patches.get(name) ?? !run.isReplaying;
-    if (isNew && !run.patches.has(name)) {
-      // Tools know this form from Temporal's SDKs.
-      const marker = { markerName: "core_patch", details: { "patch-data": pack({ id: name }) } };
-      run.notes.push({ commandType: CommandType.RECORD_MARKER, recordMarkerCommandAttributes: marker });
-    }
+    if (isNew && !run.patches.has(name)) run.notes.push(marker(PATCH_MARKER, { "patch-data": pack({ id: name }) }));
     run.patches.set(name, isNew);
     return isNew;
   }
 
   setAttributes(attributes: Record<string, unknown>): void {
     const run = this.#run;
-    run.checkAccess();
     const entries = Object.entries(attributes).map(([name, value]) => [name, put(value ?? null)] as const);
     for (const [name, payload] of entries) {
       if (String(payload.data) === "null") delete run.attributes[name];
@@ -204,16 +231,15 @@ export class RunContext implements Context {
   }
 
   waitForUpdates(): Promise<void> {
-    return this.until(() => !this.#run.updates?.runningCount);
+    return this.#until(() => !this.#run.updates?.runningCount, callerOf(this.waitForUpdates));
   }
 
   /** It does not throw, because a `catch` in JavaScript takes everything. */
   continueAsNew(...args: unknown[]): never {
     const run = this.#run;
-    run.checkAccess();
     if (run.updates?.runningCount)
       run.refuse("the next run would lack what a running update still changes: first await ctx.waitForUpdates()");
-    run.continuation = run.host.checked(pack(...args), "the input of the next run");
+    run.continuation = run.store(args, "the input of the next run");
     return run.continuation as never;
   }
 }

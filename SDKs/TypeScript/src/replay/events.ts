@@ -1,30 +1,21 @@
-// Gives a run the events of its history, one at a time, and lets the code run until it is blocked after each.
-// A live run takes the same path as a replay, so races have the same winner.
+// What each event of a history does to its run.
 
-import { STREAM_SIGNAL } from "../client/streams";
-import { Mismatch, RunFailed, StepFailed } from "../errors";
+import { RunFailed, StepFailed } from "../errors";
 import { ending, errorOf } from "../wire/failures";
+import { STREAM_SIGNAL } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
-import { unpack } from "../wire/values";
 import { RunContext } from "./context";
-import { type Activity, type Child, type Operation, type Step, ticketOf, type Wait } from "./operations";
+import type { Operation } from "./operation";
+import { type Activity, type Child, type Step, ticketOf, type Wait } from "./operations";
 import type { Run } from "./run";
+import { WAKE_SIGNAL } from "./signals";
+import { mismatch } from "./verdict";
 
-/** The form of ids, markers and headers in histories. The first workflow task records it. */
-export const FORMAT = 1;
+/** The source of a failure by which a worker asks to pause a step. A server that can do so records no such failure. */
+export const PAUSE_SOURCE = "raftoral/pause";
 const REUSE_REMEDY = "a child can take a used id only after its run has ended, with the option reuse";
 const SERVER_ATTRIBUTES = /^(Temporal|Raftoral|BuildIds|BinaryChecksums)/;
-
-/** Diagnosis and repairs read the beginning of the message. A bug that has ended the function is thrown instead. */
-export function mismatch(run: Run, eventId: number, recorded: string): Mismatch {
-  run.closingCommand();
-  const ids = [...(run.unsent.size ? run.unsent : run.open).values()].slice(0, 5).map((operation) => operation.id);
-  return new Mismatch(
-    `[TMPRL1100] Event ${eventId} records ${recorded}, but the function ${run.outcome ? "has ended" : `waits for ${ids.join(", ")}`}. ` +
-      "If its steps have changed, restore the former code, or guard the change with ctx.patched",
-  );
-}
 
 function match<T extends Operation>(run: Run, id: string, eventId: number): T {
   const operation = run.open.get(id);
@@ -57,20 +48,29 @@ function stepFailed(run: Run, event: Init<api.ActivityTaskFailedEventAttributes>
     failure: cause = ending("Cancelled", "the step was cancelled"),
   } = event;
   const step = ended<Activity>(run, scheduledEventId);
+  if (cause.source === PAUSE_SOURCE && run.rules.format > 1) {
+    run.refuse(
+      `${step?.id} may have acted, and this server cannot pause it: ${cause.message}. ` +
+        "Deploy a fix, and reset the workflow to before the step",
+    );
+  }
   const activityFailureInfo = {
     scheduledEventId,
     startedEventId,
     retryState,
     activityId: step?.id,
-    activityType: { name: step?.name },
+    activityType: step?.attributes.activityType,
   };
-  step?.end(undefined, errorOf(StepFailed, step.id, { message: `step ${step.id} failed`, cause, activityFailureInfo }));
+  step?.end(
+    undefined,
+    errorOf(StepFailed, step.id, { message: `step ${step.id} failed`, cause, activityFailureInfo }, run.rules),
+  );
 }
 
 function childFailed(run: Run, event: Init<api.ChildWorkflowExecutionFailureInfo>, cause: Init<api.Failure>): void {
   const child = ended<Child>(run, event.initiatedEventId ?? 0);
   const failure = { message: `child ${child?.workflowId} failed`, cause, childWorkflowExecutionFailureInfo: event };
-  child?.end(undefined, errorOf(RunFailed, child.workflowId, failure));
+  child?.end(undefined, errorOf(RunFailed, child.workflowId, failure, run.rules));
 }
 
 function words(cause = "an unknown cause"): string {
@@ -94,15 +94,14 @@ const HANDLERS: Handlers = {
   },
   workflowTaskStarted(run, event) {
     run.isLong = event.suggestContinueAsNew;
+    run.room.byteCount = event.historySizeBytes;
   },
-  workflowTaskCompleted(run, event) {
+  workflowTaskCompleted(run) {
     run.seemsLong = run.isLong;
-    if (event.sdkMetadata.langUsedFlags[0] > FORMAT)
-      run.refuse("a newer SDK has written this history: upgrade the package raftoral");
   },
-  workflowExecutionSignaled(run, event) {
-    if (event.signalName === STREAM_SIGNAL) return;
-    run.addSignal(event.signalName, event.input.payloads[0]);
+  workflowExecutionSignaled(run, event, id) {
+    if (event.signalName === STREAM_SIGNAL || event.signalName === WAKE_SIGNAL) return;
+    run.signals.add(event.signalName, id, event.input.payloads[0]);
     run.wake();
   },
   workflowExecutionCancelRequested(run) {
@@ -167,23 +166,6 @@ for (const [name, handle] of Object.entries(HANDLERS)) {
   BY_TYPE[type] = (run, event) => handle(run, event[field] as never, event.eventId);
 }
 
-/** Skips the events that the run has read already. Call it within `isolated`. */
-export async function feed(run: Run, events: api.HistoryEvent[]): Promise<void> {
-  const { MARKER_RECORDED, WORKFLOW_TASK_SCHEDULED, WORKFLOW_TASK_STARTED, WORKFLOW_TASK_COMPLETED } = api.EventType;
-  // A workflow task has decided on all events before its completion.
-  let decidedId = 0;
-  for (const event of events) {
-    if (event.eventType === WORKFLOW_TASK_COMPLETED) decidedId = event.eventId;
-    const patch = event.eventType === MARKER_RECORDED && event.markerRecordedEventAttributes.details["patch-data"];
-    if (patch) run.patches.set((unpack(patch) as { id: string }).id, true);
-  }
-  for (const event of events) {
-    const { eventId, eventType } = event;
-    if (eventId <= run.readId) continue;
-    if (eventType !== WORKFLOW_TASK_SCHEDULED && eventType !== WORKFLOW_TASK_STARTED) run.readId = eventId;
-    run.isReplaying = eventId <= decidedId || eventType === api.EventType.WORKFLOW_EXECUTION_UPDATE_ACCEPTED;
-    BY_TYPE[eventType]?.(run, event);
-    if (run.isAwake) await run.settle();
-  }
-  run.isReplaying = false;
+export function apply(run: Run, event: api.HistoryEvent): void {
+  BY_TYPE[event.eventType]?.(run, event);
 }

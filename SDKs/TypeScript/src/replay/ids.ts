@@ -4,8 +4,29 @@
 // give it to another step. Such a step runs, but has no key.
 
 import { createHash } from "node:crypto";
+import { StringDecoder } from "node:string_decoder";
 import { encode } from "../wire/protobuf";
+import { withoutNotes } from "../wire/rules";
 import type { Payloads } from "../wire/schema";
+
+// Servers refuse a longer id or name of a step or a timer.
+const ID_BYTE_COUNT_MAX = 1_000;
+// What a longer one keeps of its beginning.
+const KEPT_BYTE_COUNT = 200;
+const LONE_SURROGATE = /\p{Surrogate}/u;
+
+/** The beginning of a text, without half a character. */
+export function cut(text: string, byteCountMax: number): string {
+  return new StringDecoder().write(Buffer.from(text).subarray(0, byteCountMax));
+}
+
+/** Names come from data. One that a server would refuse or change is cut, and a hash keeps it apart from others. */
+export function storable(name: string, suffix = ""): string {
+  const id = name + suffix;
+  const isShort = 3 * id.length <= ID_BYTE_COUNT_MAX || Buffer.byteLength(id) <= ID_BYTE_COUNT_MAX;
+  if (isShort && !LONE_SURROGATE.test(name)) return id;
+  return `${cut(name, KEPT_BYTE_COUNT)}~${createHash("sha256").update(name, "utf16le").digest("hex").slice(0, 32)}${suffix}`;
+}
 
 /** What the code does between two waits. Its cause is the moment that began the operation which has woken it. */
 export interface Moment {
@@ -33,12 +54,15 @@ export class StepIDs {
     const count = (former?.count ?? 0) + 1;
     this.count++;
     this.uses.set(name, { count, moment: moment.last, hasKey });
-    return { id: `${name}#${count}`, hasKey };
+    return { id: storable(name, `#${count}`), hasKey };
   }
 }
 
+/** It is the same in all history formats. */
 export function digest(input: Payloads): string {
-  return createHash("sha256").update(encode("Payloads", input)).digest("hex");
+  return createHash("sha256")
+    .update(encode("Payloads", withoutNotes(input)))
+    .digest("hex");
 }
 
 /** RFC 9562 §5.5. */

@@ -1,67 +1,50 @@
-// Functions use native promises. They execute in a macrotask of their own, so whatever happens during it is their doing.
+// Functions use native promises. They execute one at a time in a macrotask of their own, so whatever happens then is their doing.
 
-import { intended } from "../errors";
+import { absorbRejections, blocked, releaseRejections } from "./runtime";
+import { detached } from "./variables";
 
-let waiting: (() => void)[] = [];
-let ended: (() => void)[] = [];
-let outerEmit: typeof process.emit | undefined;
+interface Job {
+  work(): Promise<unknown>;
+  resolve(value: unknown): void;
+  reject(error: unknown): void;
+}
+
+const waiting: Job[] = [];
+const reports: (() => void)[] = [];
+let isOpen = false;
 
 export function isIsolated(): boolean {
-  return outerEmit !== undefined;
+  return isOpen;
 }
 
-/** A branch may fail long before the function awaits it. Node.js would end the process for that, and again in each replay. */
-function emit(name: string, ...details: unknown[]): boolean {
-  if (name === "unhandledRejection" && !intended(details[0])) {
-    console.warn("a branch of a durable function has failed, and nothing awaits it yet:", details[0]);
+async function open(): Promise<void> {
+  isOpen = true;
+  absorbRejections();
+  for (const job of waiting.splice(0)) {
+    try {
+      const value = await detached(job.work);
+      reports.push(() => job.resolve(value));
+    } catch (error) {
+      reports.push(() => job.reject(error));
+      // Its code may not be blocked yet.
+      await blocked();
+    }
   }
-  return (
-    name === "unhandledRejection" ||
-    name === "rejectionHandled" ||
-    Reflect.apply(outerEmit ?? process.emit, process, [name, ...details])
-  );
-}
-
-function open(): void {
-  const jobs = waiting;
-  [waiting, outerEmit] = [[], process.emit];
-  process.emit = emit as typeof process.emit;
-  for (const job of jobs) job();
 }
 
 function close(): void {
-  const reports = ended;
-  process.emit = outerEmit ?? process.emit;
-  [ended, outerEmit] = [[], undefined];
-  for (const report of reports) report();
+  isOpen = false;
+  releaseRejections();
+  for (const report of reports.splice(0)) report();
 }
 
-/** `work` must await only promises and ticks. Node.js runs all of those, and reports rejections, between two immediates. */
+function schedule(): void {
+  setImmediate(open);
+  setImmediate(close);
+}
+
+/** `work` must await only promises and ticks. All of those run between two immediates. */
 export function isolated<T>(work: () => Promise<T>): Promise<T> {
-  if (!waiting.length) {
-    setImmediate(open);
-    setImmediate(close);
-  }
-  return new Promise((resolve, reject) => {
-    waiting.push(() =>
-      work().then(
-        (value) => ended.push(() => resolve(value)),
-        (error) => ended.push(() => reject(error)),
-      ),
-    );
-  });
-}
-
-let quiet: Promise<void> | undefined;
-
-/** Resolves when the code is blocked: a tick that a microtask has queued follows all further microtasks. */
-export function blocked(): Promise<void> {
-  quiet ??= new Promise((resolve) => {
-    const tick = (): void => {
-      quiet = undefined;
-      resolve();
-    };
-    Promise.resolve().then(() => process.nextTick(tick));
-  });
-  return quiet;
+  if (!waiting.length) detached(schedule);
+  return new Promise((resolve, reject) => waiting.push({ work, resolve, reject }));
 }

@@ -1,89 +1,23 @@
-// What a function waits for. Most operations have a command, and an event of the history ends them.
+// The kinds of operations: activities, steps, children and waits.
 
 import { randomBytes } from "node:crypto";
-import { Cancelled, ignore, UsageError } from "../errors";
-import type { Schema, StepOptions } from "../options";
+import { UsageError } from "../errors";
+import type { StepOptions } from "../options";
 import type { StepBody } from "../types";
-import { duration, milliseconds } from "../wire/durations";
-import { unfitResults } from "../wire/failures";
+import { duration, lengthOf, milliseconds } from "../wire/durations";
 import type { Init } from "../wire/protobuf";
 import { type Command, CommandType, type Payloads, type ScheduleActivityTaskCommandAttributes } from "../wire/schema";
 import { checkNames } from "../wire/settings";
-import { labelled, unpack, validated } from "../wire/values";
-import type { StepID } from "./ids";
-import type { Run } from "./run";
-import { currentScope } from "./scopes";
+import { labelled } from "../wire/values";
+import { type StepID, storable } from "./ids";
+import { Operation } from "./operation";
+import type { RunState } from "./state";
 import { Variables } from "./variables";
 
 const STEP_OPTIONS = ["attempts", "timeout", "backoff", "backoffMax", "lease", "queue", "onMaxAttempts", "schema"];
 const TICKET = labelled("raftoral/ticket");
 const TICKET_PREFIX = randomBytes(6).toString("base64");
 let ticketCount = 0;
-
-export class Operation {
-  readonly scope = currentScope(this.run);
-  readonly moment = this.run.moment;
-  readonly promise: Promise<never>;
-  /** Of the event that records its command. */
-  eventId = 0;
-  isUnwanted = false;
-  /** Whether it ends by itself, and counts toward the run's open work. */
-  isWork = true;
-  inputByteCount = 0;
-  schema?: Schema<unknown>;
-  private resolve!: (value: never) => void;
-  private reject!: (error: unknown) => void;
-
-  constructor(
-    readonly run: Run,
-    readonly id: string,
-    public command?: Init<Command>,
-  ) {
-    this.promise = new Promise((resolve, reject) => {
-      this.resolve = resolve;
-      this.reject = reject;
-    });
-    run.open.set(id, this);
-    if (run.undos.length) run.dropUndos();
-    if (command) run.unsent.add(this);
-    if (this.scope?.isClosed()) run.whenBlocked(() => this.cancel());
-  }
-
-  /** The command that cancels it, if that is possible now. */
-  withdrawal(): Init<Command> | undefined {
-    return undefined;
-  }
-
-  /** Once work is recorded, its caller gets `Cancelled` only with its end. */
-  cancel(): void {
-    if (this.isUnwanted || !this.run.open.has(this.id)) return;
-    this.isUnwanted = true;
-    if (!this.eventId || !this.isWork) this.end();
-    if (this.eventId) this.run.unwanted.add(this);
-  }
-
-  end(value?: unknown, error?: unknown): void {
-    this.run.unwanted.delete(this);
-    if (!this.run.open.delete(this.id)) return;
-    this.run.unsent.delete(this);
-    this.run.wake(this.moment);
-    if (this.isUnwanted || error) {
-      this.promise.catch(ignore);
-      this.reject(this.isUnwanted ? new Cancelled(`${this.id} was cancelled`) : error);
-    } else {
-      this.resolve(value as never);
-    }
-  }
-
-  complete(result: Payloads): void {
-    const value = unpack(result);
-    this.end(this.schema && !this.isUnwanted ? this.read(value, this.schema) : value);
-  }
-
-  protected read(value: unknown, schema: Schema<unknown>): Promise<unknown> {
-    return validated(value, schema, `the value of ${this.id}`);
-  }
-}
 
 export function checkChoice(onMaxAttempts: unknown): void {
   if (onMaxAttempts === undefined || onMaxAttempts === "pause" || onMaxAttempts === "fail") return;
@@ -99,15 +33,24 @@ export function checkOptions(options: StepOptions): void {
   }
 }
 
+export function checkStep(run: RunState, name: string, body: unknown, options?: StepOptions): void {
+  run.checkAccess();
+  if (!name || typeof name !== "string" || typeof body !== "function") {
+    run.refuse('a step needs a name and a function, as in ctx.step("charge", () => charge(order))');
+  }
+  if (options) checkOptions(options);
+}
+
 /** An activity of a Temporal worker, or a step. */
 export class Activity extends Operation {
+  declare readonly run: RunState;
   readonly attributes: Init<ScheduleActivityTaskCommandAttributes>;
   readonly choosesPause: boolean;
   /** A step with the option `undo`. Its attempts end only with their bodies or their leases. */
   isBound = false;
 
   constructor(
-    run: Run,
+    run: RunState,
     id: string,
     readonly name: string,
     readonly options: StepOptions,
@@ -118,7 +61,7 @@ export class Activity extends Operation {
     const onMaxAttempts = options.onMaxAttempts ?? run.host.app.onMaxAttempts;
     const attributes = {
       activityId: id,
-      activityType: { name },
+      activityType: { name: storable(name) },
       taskQueue: { name: options.queue ?? run.queue },
       header: run.header,
       input,
@@ -149,6 +92,7 @@ export class Activity extends Operation {
 export class Step extends Activity {
   ticket: string;
   readonly hasKey: boolean;
+  isStep = true;
   isCompensation = false;
   /** The step of `ctx.now`. Its result is the time at which the server has started the attempt. */
   isClock = false;
@@ -158,7 +102,7 @@ export class Step extends Activity {
   storedResult?: Payloads;
 
   constructor(
-    run: Run,
+    run: RunState,
     { id, hasKey }: StepID,
     name: string,
     public body: StepBody,
@@ -171,24 +115,32 @@ export class Step extends Activity {
     super(run, id, name, options, { payloads: [payload] }, options.lease ?? run.host.app.lease);
     this.ticket = ticket;
     this.hasKey = hasKey;
+    if (run.rules.format > 1) this.leaveTimeoutToWorker();
   }
 
   bind(): void {
-    const { retryPolicy } = this.attributes;
     this.isBound = true;
-    this.attributes.retryPolicy = {
-      ...retryPolicy,
-      nonRetryableErrorTypes: [...(retryPolicy?.nonRetryableErrorTypes ?? []), "RaftoralOnTimeout:wait"],
-    };
+    if (this.run.rules.format === 1) this.leaveTimeoutToWorker();
+  }
+
+  /** Only the worker knows when the body begins and ends. */
+  private leaveTimeoutToWorker(): void {
+    const { retryPolicy = {} } = this.attributes;
+    retryPolicy.nonRetryableErrorTypes = [...(retryPolicy.nonRetryableErrorTypes ?? []), "RaftoralOnTimeout:wait"];
+  }
+
+  /** Runs an attempt with the stores of its function, and with the client of its worker. */
+  enter<T>(attempt: () => T): T {
+    const { host } = this.run;
+    this.isEntered = true;
+    return this.variables.enter(() => host.app.clients.inStepOf(host, attempt));
   }
 
   complete(result: Payloads): void {
     if (this.isBound) this.storedResult = result;
+    // The compensation will read it. If it is unfit, the run stalls before that uses an attempt up.
+    if (this.isBound && this.isUnwanted && this.run.rules.format > 1) this.run.read(this, result, this.schema);
     super.complete(result);
-  }
-
-  protected read(value: unknown, schema: Schema<unknown>): Promise<unknown> {
-    return validated(value, schema, `the value of ${this.id}`, unfitResults);
   }
 
   cancel(): void {
@@ -220,14 +172,30 @@ export class Child extends Operation {
 
 /** A sleep, or a wait for a signal or a condition. With a `span` it has a timer. */
 export class Wait extends Operation {
+  declare readonly run: RunState;
   isWork = false;
-  /** Is asked whenever the code is blocked. It calls `end` or `complete` if the wait is over. */
-  poll?: () => void;
+  /** Of its timer, in milliseconds. */
+  readonly span: number;
+  signalName?: string;
   expire = (): void => this.end();
 
-  constructor(run: Run, id: string, span?: number) {
+  /** Each `purpose` has its own counter, so the timer of a sleep never becomes the timeout of a signal. */
+  constructor(
+    run: RunState,
+    private readonly purpose: string,
+    private readonly line: () => string,
+    span?: number,
+  ) {
+    const id = storable(run.nextId(purpose));
     const timer = span === undefined ? undefined : { timerId: id, startToFireTimeout: duration(span) };
     super(run, id, timer && { commandType: CommandType.START_TIMER, startTimerCommandAttributes: timer });
+    this.span = timer ? lengthOf(timer.startToFireTimeout) : Infinity;
+  }
+
+  describe(): string {
+    const subject = this.signalName === undefined ? `a ${this.purpose}` : `signal '${this.signalName}'`;
+    const line = this.line();
+    return line ? `${subject} at ${line}` : subject;
   }
 
   withdrawal(): Init<Command> {

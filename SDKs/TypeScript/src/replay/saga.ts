@@ -1,13 +1,14 @@
 // Compensations that run when a block fails or is cancelled.
 
-import { Cancelled, Failed, intended, UsageError } from "../errors";
+import { Cancelled, Failed, ignore, intended, UsageError } from "../errors";
 import type { Schema, StepOptions } from "../options";
 import type { Attempt, StepBody, Undo } from "../types";
-import { unpack, validated } from "../wire/values";
 import type { StepID } from "./ids";
-import { Step } from "./operations";
-import type { Run } from "./run";
-import { currentScope, Scope } from "./scopes";
+import type { Branch } from "./operation";
+import { checkStep, Step } from "./operations";
+import { Scope } from "./scopes";
+import type { RunState } from "./state";
+import { Variables } from "./variables";
 
 export interface Compensation {
   id: StepID;
@@ -15,6 +16,7 @@ export interface Compensation {
   body: StepBody;
   options: StepOptions;
   serial: number;
+  variables: Variables;
   undone?: StepID;
   /** The step that has it as its option `undo`. */
   bound?: Step;
@@ -27,26 +29,23 @@ export function unclearUndo(id: string): UsageError {
 }
 
 /** The innermost saga from this scope on that has not ended. */
-function openSaga(scope: Scope | undefined): Saga | undefined {
+function openSaga(scope: Branch | undefined): Saga | undefined {
   return scope && (scope instanceof Saga && scope.run.sagas.has(scope) ? scope : openSaga(scope.parent));
 }
 
 /** Begins a step that has the option `undo`. */
 export function boundStep(
-  run: Run,
+  run: RunState,
   name: string,
   body: StepBody,
   given: StepOptions & { schema?: Schema<unknown> },
   undo: BoundUndo,
 ): Step {
-  run.checkStep(name, body, given);
+  checkStep(run, name, body, given);
   if (typeof undo !== "function") run.refuse("the option undo takes a function, as in { undo: (attempt, result) => … }");
-  const saga = openSaga(currentScope(run));
+  const saga = openSaga(run.scope());
   if (!saga) run.refuse("the option undo works only within ctx.saga: give a handler a saga of its own");
   const [undone, id] = [run.stepId(name), run.stepId(`undo ${name}`)];
-  if ((!id.hasKey && /\bkey\b/.test(String(undo))) || (!undone.hasKey && String(undo).includes("undoneKey"))) {
-    run.refuse(`${id.id} would have no safe key: give each step in a branch a name of its own`);
-  }
   if (run.undos.length === 1) run.undos[0].undone = undone;
   const choice = run.host.app.onMaxAttempts ?? "pause";
   const step = new Step(run, undone, name, body, { ...given, onMaxAttempts: given.onMaxAttempts ?? choice });
@@ -54,8 +53,11 @@ export function boundStep(
   step.bind();
   const withResult: StepBody = async (attempt) => {
     const { storedResult, schema } = step;
-    const value = storedResult && unpack(storedResult);
-    return undo(attempt, (storedResult && schema ? await validated(value, schema, `the value of ${step.id}`) : value) as never);
+    const stored = storedResult && run.rules.unpack(storedResult);
+    if (!storedResult || !schema) return undo(attempt, stored as never);
+    // The run has read the result before, and an attempt can record nothing.
+    const pins = { isReplaying: true, pinned: (key: string) => run.pinned(key), pin: ignore };
+    return undo(attempt, (await run.rules.validated(stored, schema, `the value of ${step.id}`, { pins, key: step.id })) as never);
   };
   // A single attempt or a fallback of the step does not suit its compensation.
   const options = { ...given, attempts: undefined, onMaxAttempts: choice };
@@ -65,6 +67,7 @@ export function boundStep(
     body: withResult,
     options,
     serial: run.stepIds.count,
+    variables: step.variables,
     undone,
     bound: step,
   });
@@ -78,15 +81,13 @@ export class Saga extends Scope {
     const { run } = this;
     const start = run.moment;
     const undo: Undo = (name, body, options = {}) => {
-      run.checkStep(name, body, options);
+      checkStep(run, name, body, options);
       if (this.isClosed()) return;
-      if (!this.contains(currentScope(run)) || !run.sagas.has(this)) {
+      if (!this.contains(run.scope()) || !run.sagas.has(this)) {
         run.refuse("undo works only within the block of its saga: give a handler or a later branch a saga of its own");
       }
-      const compensation = { id: run.stepId(`undo ${name}`), name, body, options, serial: run.stepIds.count };
-      if (!compensation.id.hasKey && /\bkey\b/.test(String(body))) {
-        run.refuse(`${compensation.id.id} would have no safe key: give each undo in a branch a name of its own`);
-      }
+      const id = run.stepId(`undo ${name}`);
+      const compensation: Compensation = { id, name, body, options, serial: run.stepIds.count, variables: new Variables() };
       this.compensations.push(compensation);
       run.undos.push(compensation);
     };
@@ -105,7 +106,7 @@ export class Saga extends Scope {
     } catch (error) {
       const cause = intended(error);
       // Code that caught a bug would continue with the effects of half a block.
-      if (!cause && this.compensations.length) run.mistake ??= error;
+      if (!cause && this.compensations.length) run.stall(error);
       if (cause) await this.compensate(cause);
       run.join(start);
       throw error;
@@ -119,10 +120,10 @@ export class Saga extends Scope {
     // `Promise.all` leaves the other branches running, and none of them may act after its compensation.
     await this.stop();
     const newestFirst = [...this.compensations].sort((one, other) => other.serial - one.serial);
-    for (const { id, name, body, options, undone, bound } of newestFirst) {
+    for (const { id, name, body, options, variables, undone, bound } of newestFirst) {
       // A step that was never scheduled cannot have acted.
       if (bound && !bound.eventId) continue;
-      const step = Object.assign(new Step(this.run, id, name, body, options, undone), { isCompensation: true });
+      const step = Object.assign(new Step(this.run, id, name, body, options, undone), { isCompensation: true, variables });
       await step.promise.catch((error: Failed) => failures.set(`${step.id}: ${error.type}: ${error.message}`, error));
     }
     if (failures.size) {

@@ -1,27 +1,18 @@
 // The branches of `ctx.race`, sagas and updates. Each owns the operations that its code begins, so it can cancel them.
 
-import { AsyncLocalStorage } from "node:async_hooks";
 import { Cancelled, ignore, intended } from "../errors";
 import type { Racer } from "../types";
-import type { Operation } from "./operations";
-import type { Run } from "./run";
+import type { Branch, Operation } from "./operation";
+import { type RunState, scopes as storage } from "./state";
 
-// It slows all promises down, but only once it is used.
-const storage = new AsyncLocalStorage<Scope>();
-
-export function currentScope(run: Run): Scope | undefined {
-  const scope = storage.getStore();
-  return scope?.run === run ? scope : undefined;
-}
-
-export class Scope {
-  readonly parent: Scope | undefined = currentScope(this.run);
+export class Scope implements Branch {
+  readonly parent = this.run.scope();
   updateId: string | undefined = this.parent?.updateId;
-  private isCancelled = false;
+  isCancelled = false;
   private hasStopped = false;
   private readonly wasCancelledAbove = this.isCancelledAbove();
 
-  constructor(readonly run: Run) {}
+  constructor(readonly run: RunState) {}
 
   enter<T>(block: () => T | Promise<T>): Promise<T> {
     return storage.run(this, async () => block());
@@ -37,7 +28,7 @@ export class Scope {
     return this.parent ? this.parent.isCancelled || this.parent.isCancelledAbove() : this.run.isCancelRequested;
   }
 
-  contains(other: Scope | undefined): boolean {
+  contains(other: Branch | undefined): boolean {
     return other !== undefined && (other === this || this.contains(other.parent));
   }
 
@@ -48,7 +39,7 @@ export class Scope {
   /** Cancels its operations, and waits for them, for what the code does to clean up, and for the sagas within it. */
   async stop(): Promise<void> {
     const { run } = this;
-    const sagas = (): Scope[] => [...run.sagas.keys()].filter((saga) => this.contains(saga.parent));
+    const sagas = (): Branch[] => [...run.sagas.keys()].filter((saga) => this.contains(saga.parent));
     await run.until(() => true);
     // A second cancellation would hit the steps that clean up after the first.
     if (this.wasCancelledAbove || !this.isCancelledAbove()) run.cancelAll(this.operations());
@@ -61,7 +52,7 @@ export class Scope {
   }
 }
 
-export async function race(run: Run, racers: readonly Racer[]): Promise<unknown> {
+export async function race(run: RunState, racers: readonly Racer[]): Promise<unknown> {
   const start = run.moment;
   const open = new Map<unknown, Operation>([...run.open.values()].map((operation) => [operation.promise, operation]));
   if (!racers.length || racers.some((racer) => typeof racer !== "function" && !open.has(racer))) {

@@ -4,9 +4,9 @@ import { Cancelled, intended, UsageError } from "../errors";
 import { ending, failureOf } from "../wire/failures";
 import { decode, encode, type Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
-import { pack, take } from "../wire/values";
-import type { Run } from "./run";
 import { Scope } from "./scopes";
+import { type RunState, scopes } from "./state";
+import { attached } from "./variables";
 
 export type Handler = (...args: unknown[]) => unknown;
 
@@ -20,14 +20,20 @@ function message<N extends "Acceptance" | "Rejection" | "Response">(
 }
 
 export class Updates {
-  readonly handlers = new Map<string, { handler: Handler; validator?: Handler }>();
+  readonly handlers = new Map<string, { call: (scope: Scope, args: unknown[]) => unknown; validator?: Handler }>();
   runningCount = 0;
   /** Those that a reset has brought back. */
   private readonly admitted = new Map<string, { request: api.Request; messageId: string; eventId: number }>();
   private readonly begun = new Set<string>();
   private readonly outcomes = new Map<string, Init<api.Message>>();
 
-  constructor(private readonly run: Run) {}
+  constructor(private readonly run: RunState) {}
+
+  /** A handler sees the stores of the code that has registered it, but has a scope of its own. */
+  register(name: string, handler: Handler, validator?: Handler): void {
+    const call = attached((scope: Scope, args: unknown[]) => scopes.run(scope, handler, ...args));
+    this.handlers.set(name, { call, validator: validator && attached(validator) });
+  }
 
   /** Whether a handler waits for a step, a child or a signal that it sends. These end, whereas other waits may not. */
   areWorking(): boolean {
@@ -46,7 +52,8 @@ export class Updates {
     this.admitted.delete(updateId);
     this.begun.add(updateId);
     this.run.wake();
-    Object.assign(new Scope(this.run), { updateId }).enter(() => this.handle(updateId, input));
+    this.run.seen?.wokenBy(`update ${updateId}`);
+    this.handle(updateId, input);
   }
 
   forget(updateId: string): void {
@@ -55,18 +62,20 @@ export class Updates {
   }
 
   private async handle(updateId: string, { name, args }: api.Input): Promise<void> {
+    const scope = Object.assign(new Scope(this.run), { updateId });
     let outcome: Init<api.Outcome>;
     this.runningCount++;
     try {
       // A reset can go back to before the handler was registered.
       if (!this.handlers.has(name)) await this.run.until(() => this.handlers.has(name));
-      const result = await this.handlers.get(name)?.handler(...args.payloads.map(take));
+      const result = await this.handlers.get(name)?.call(scope, this.run.rules.unpackAll(args));
       this.run.checkAccess();
-      outcome = { success: this.run.host.checked(pack(result), "the result of the update") };
+      outcome = { success: this.run.store([result], `the result of the update ${name}`) };
     } catch (error) {
       const cause = intended(error);
-      if (!cause) this.run.mistake ??= error;
-      outcome = { failure: cause instanceof Cancelled ? ending("Cancelled", "the run was cancelled") : failureOf(cause) };
+      if (!cause) return this.run.stall(error);
+      const isCancelled = cause instanceof Cancelled;
+      outcome = { failure: isCancelled ? ending("Cancelled", "the run was cancelled") : failureOf(cause, this.run.rules) };
     }
     this.runningCount--;
     this.outcomes.set(updateId, message(updateId, "Response", { meta: { updateId }, outcome }));
@@ -76,7 +85,7 @@ export class Updates {
     if (this.run.outcome) throw new UsageError("the function has ended, and waits only for its handlers and compensations");
     const known = this.handlers.get(name);
     if (!known) throw new UsageError(`the function has no update '${name}' now, but [${[...this.handlers.keys()]}]`);
-    if (this.run.inspect(known.validator ?? (() => true), args) === false)
+    if (this.run.inspect(known.validator ?? (() => true), this.run.rules.unpackAll(args)) === false)
       throw new RangeError("the validator has refused the update");
   }
 
@@ -108,7 +117,7 @@ export class Updates {
           rejectedRequestSequencingEventId: eventId,
           rejectedRequest: request,
         };
-        answers.push(message(id, "Rejection", { ...names, failure: failureOf(error) }));
+        answers.push(message(id, "Rejection", { ...names, failure: failureOf(error, run.rules) }));
         continue;
       }
       record(message(id, "Acceptance", { acceptedRequestMessageId: messageId, acceptedRequestSequencingEventId: eventId }));

@@ -1,10 +1,11 @@
 // The stores of all `AsyncLocalStorage` objects. A step sees those of its function, and a function sees those of no caller.
 
 import { AsyncResource } from "node:async_hooks";
+import { clearStores } from "./runtime";
 
 /** The stores as they were when it was made. */
 export class Variables {
-  private readonly resource = new AsyncResource("raftoral");
+  readonly resource = new AsyncResource("raftoral");
 
   /** Each call has a resource of its own, because `enterWith` changes the current one. */
   enter<T>(work: () => T): T {
@@ -13,8 +14,15 @@ export class Variables {
 }
 
 const root = new Variables();
+clearStores(root.resource);
 
 /** Calls `work` without the stores of the caller. */
 export function detached<T>(work: () => T): T {
   return root.enter(work);
+}
+
+/** Gives each call of a handler the stores of the code that has registered it. */
+export function attached<A extends unknown[], R>(handler: (...args: A) => R): (...args: A) => R {
+  const variables = new Variables();
+  return (...args) => variables.enter(() => handler(...args));
 }

@@ -3,19 +3,21 @@
 import type { App } from "../app";
 import { UsageError } from "../errors";
 import type { Codec } from "../options";
-import { feed, mismatch } from "../replay/events";
+import { feed } from "../replay/feed";
 import { isolated } from "../replay/isolation";
 import { Run } from "../replay/run";
+import { isOwnEnd, mismatch } from "../replay/verdict";
 import { convert } from "../wire/codec";
+import { duration } from "../wire/durations";
 import { type Field, type Fields, Kind, Shape, type Type, typeOf } from "../wire/protobuf";
-import { EventType, type History } from "../wire/schema";
+import { ContinueAsNewInitiator, EventType, type History } from "../wire/schema";
 import { readText } from "../wire/settings";
 
-const OWN_ENDS = /^WORKFLOW_EXECUTION_(COMPLETED|FAILED|CANCELED|CONTINUED_AS_NEW)$/;
-
-/** Of enums, times and durations, a replay needs only the type of an event. */
+/** Of enums, times and durations, a replay needs only these three. */
 function readValue({ name, kind, type }: Field, value: unknown): unknown {
-  if (name === "eventType") return EventType[String(value).replace("EVENT_TYPE_", "") as keyof typeof EventType];
+  if (name === "eventType") return Reflect.get(EventType, String(value).replace("EVENT_TYPE_", ""));
+  if (name === "initiator") return Reflect.get(ContinueAsNewInitiator, String(value).replace("CONTINUE_AS_NEW_INITIATOR_", ""));
+  if (name === "startToFireTimeout") return duration(value as `${number}s`);
   if (kind === Kind.message) return readMessage(type, typeof value === "object" ? (value as Fields) : {});
   return kind === Kind.bytes ? Buffer.from(String(value), "base64") : kind === Kind.integer ? Number(value) || 0 : value;
 }
@@ -40,8 +42,7 @@ async function check(app: App, { events }: History): Promise<void> {
   );
   try {
     await feed(run, events);
-    if (!run.closingCommand() && OWN_ENDS.test(EventType[events[events.length - 1].eventType]))
-      throw mismatch(run, events.length, "the end");
+    if (!run.closingCommand() && isOwnEnd(events[events.length - 1])) throw mismatch(run, events.length, "the end");
   } catch (cause) {
     throw new UsageError(`the run '${run.workflowId}' does not replay: ${cause}`, { cause });
   }

@@ -1,5 +1,6 @@
 // A client that skips time, and a worker that finds the mistakes which production would hide.
 
+import { createRequire, syncBuiltinESMExports } from "node:module";
 import type { App } from "../app";
 import { Client } from "../client/client";
 import { ignore, UsageError } from "../errors";
@@ -33,8 +34,7 @@ function watch(owner: object, name: string, title: string, remedy: string): void
 
 /** Makes clocks and random numbers throw within functions. Returns what ends that. */
 export function watchGlobals(): () => void {
-  const crypto = require("node:crypto");
-  const { syncBuiltinESMExports } = require("node:module");
+  const crypto = createRequire(process.execPath)("node:crypto");
   if (!watcherCount++) {
     watch(Math, "random", "Math.random()", "ctx.random()");
     watch(Date, "now", "Date.now()", "await ctx.now()");

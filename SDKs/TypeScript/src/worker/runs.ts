@@ -1,32 +1,40 @@
 // Finds the run for a workflow task, a query or an attempt: in the cache, or by a replay.
 
 import { ignore, UsageError } from "../errors";
-import { feed } from "../replay/events";
+import { feed } from "../replay/feed";
 import { isolated } from "../replay/isolation";
 import { Step, ticketOf } from "../replay/operations";
 import { Run } from "../replay/run";
+import { detached } from "../replay/variables";
 import { duration } from "../wire/durations";
-import { has } from "../wire/protobuf";
+import { has, type Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { Cache } from "./cache";
-import { COMPLETE, queryResult, Turn, type WorkflowTask } from "./turn";
-import type { Worker } from "./worker";
+import { Disturbances } from "./disturbances";
+import { COMPLETE, queryResult, Turn, type TurnHost, type WorkflowTask } from "./turn";
 
 // Workflow tasks that a worker has at a time.
 const TURN_COUNT_MAX = 500;
 // A caller in this process asks the cluster for a result once its run has been quiet for this long.
 const SHORTCUT_MILLISECONDS = 200;
 
+interface RunsHost extends TurnHost {
+  readonly options: { cache?: number };
+  readonly stickyQueue: Init<api.TaskQueue>;
+  readonly deploymentOptions?: Init<api.WorkerDeploymentOptions>;
+}
+
 export class Runs {
   readonly cache = new Cache(this.worker.options.cache);
   readonly turns = new Map<string, Turn>();
+  readonly disturbances = new Disturbances(this.worker);
   /** The encoded fields that all completions have, without and with the cache. */
   readonly plainFields: Buffer;
   readonly stickyFields: Buffer;
   private readonly replays = new Map<string, { current: Promise<Run>; next?: Promise<Run> }>();
   private readonly shortcuts = new Map<string, { resolve: (result?: api.Payloads) => void; seen: number }>();
 
-  constructor(readonly worker: Worker) {
+  constructor(readonly worker: RunsHost) {
     const { client, deploymentOptions, stickyQueue } = worker;
     const stickyAttributes = { workerTaskQueue: stickyQueue, scheduleToStartTimeout: duration("1s") };
     this.plainFields = client.encode(COMPLETE, {
@@ -44,7 +52,7 @@ export class Runs {
     return new Promise((resolve) => {
       this.release(task.workflowExecution.runId);
       this.shortcuts.set(task.workflowExecution.runId, { resolve, seen: sent });
-      this.take(task, sent);
+      detached(() => this.take(task, sent));
     });
   }
 
@@ -93,10 +101,9 @@ export class Runs {
     try {
       const events = await this.worker.client.history({ execution: { workflowId, runId } });
       await isolated(() => feed(run, events));
-      const byteCount = events.reduce((size, event) => event.workflowTaskStartedEventAttributes.historySizeBytes || size, 0);
-      if (!runId) this.cache.put(`copy ${workflowId}`, { run, byteCount, startedId: 0 });
+      if (!runId) this.cache.put(`copy ${workflowId}`, { run, byteCount: run.room.byteCount, startedId: 0 });
     } catch (error) {
-      run.mistake = error;
+      run.stall(error);
     }
     return run;
   }
@@ -105,6 +112,8 @@ export class Runs {
   async findStep(task: api.PollActivityTaskQueueResponse): Promise<Step> {
     const { workflowId, runId } = task.workflowExecution;
     const search = (run?: Run): Step | undefined => {
+      // Code that does not fit may have given the body other values.
+      if (run?.mistake && run.rules.format > 1) return undefined;
       const step = run?.open.get(task.activityId);
       return step instanceof Step && step.ticket === ticketOf(task.input) ? step : undefined;
     };
@@ -124,7 +133,7 @@ export class Runs {
     const error = await this.worker.client.unseal("WorkflowQuery", task.query).catch((thrown: unknown) => thrown);
     const entry = this.cache.entries.get(runId);
     const isCurrent = entry && !task.history.events.length && entry.startedId === task.previousStartedEventId;
-    const run = isCurrent ? entry.run : await this.replay(workflowId, runId);
+    const run = isCurrent && !entry.run.mistake ? entry.run : await this.replay(workflowId, runId);
     const { resultType, answer, errorMessage } = await isolated(async () => queryResult(run, task.query, error ?? run.mistake));
     await this.worker.client.ask("RespondQueryTaskCompleted", {
       taskToken: task.taskToken,

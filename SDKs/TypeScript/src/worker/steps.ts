@@ -1,6 +1,7 @@
 // The attempts of a worker, and their slots.
 
-import { type Operation, Step, ticketOf } from "../replay/operations";
+import type { Operation } from "../replay/operation";
+import { Step, ticketOf } from "../replay/operations";
 import type { PollActivityTaskQueueResponse } from "../wire/schema";
 import { Execution } from "./execution";
 import type { Worker } from "./worker";

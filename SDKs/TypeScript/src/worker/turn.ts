@@ -1,33 +1,80 @@
 // One workflow task: its events go to the run, and the commands that the history lacks go back.
 
+import type { Client } from "../client/client";
 import { type CallError, ignore, Mismatch, UsageError } from "../errors";
-import { FORMAT, feed } from "../replay/events";
+import { feed } from "../replay/feed";
+import { flagsOf } from "../replay/formats";
+import type { Host } from "../replay/host";
 import { isolated } from "../replay/isolation";
-import { Activity, type Operation, Step } from "../replay/operations";
+import { summarized } from "../replay/markers";
+import type { Operation } from "../replay/operation";
+import { Activity, Step, Wait } from "../replay/operations";
+import { HISTORY_SHARE_MAX } from "../replay/room";
 import { Run } from "../replay/run";
+import { detached } from "../replay/variables";
 import { newFailure } from "../wire/failures";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
-import type { Entry } from "./cache";
-import type { Runs } from "./runs";
+import type { Cache, Entry } from "./cache";
+import type { Disturbances } from "./disturbances";
 
 // The steps, children and sent signals that a run has open. Further ones wait in the worker.
 const OPEN_WORK_COUNT_MAX = 1_000;
 // The inputs that one workflow task sends. Further ones follow in the next.
 const INPUT_BYTE_COUNT_MAX = 1 << 20;
-// A run stops at this part of its history's limits, because the server would terminate it at the end.
-const HISTORY_SHARE_MAX = 0.95;
 const EVENTS_OF_STEP = 6;
 export const COMPLETE = "RespondWorkflowTaskCompleted";
 export type WorkflowTask = api.PollWorkflowTaskQueueResponse;
 type Completion = Init<api.RespondWorkflowTaskCompletedRequest> & { commands: Init<api.Command>[] };
+
+/** A worker, as its workflow tasks see it. */
+export interface TurnHost extends Host {
+  readonly client: Client;
+  readonly isStopping: boolean;
+  readonly steps: {
+    reservedCount: number;
+    reserve(step: Step): boolean;
+    take(task: api.PollActivityTaskQueueResponse, sent: number, step: Step): unknown;
+    withdraw(operations: Operation[]): void;
+  };
+  report(workflowId: string, error: unknown): void;
+}
+
+/** What the workflow tasks of a worker share. */
+interface Shared {
+  readonly worker: TurnHost;
+  readonly cache: Cache;
+  readonly turns: Map<string, Turn>;
+  readonly disturbances: Disturbances;
+  readonly plainFields: Buffer;
+  readonly stickyFields: Buffer;
+  take(task: WorkflowTask, sent: number): void;
+  release(runId: string, result?: api.Payloads): void;
+}
+
+/** It stands outside of `Turn`, so that the callback of a cached run does not keep a task in memory. */
+function newEntry({ worker, disturbances }: Shared, { workflowId, runId }: api.WorkflowExecution): Entry {
+  const run = new Run(worker, workflowId);
+  run.onDisturbed = (error) => detached(() => disturbances.add(run, runId, error));
+  return { run, byteCount: 0, startedId: 0 };
+}
+
+/** A function can throw a value whose properties throw in turn. That must not end the worker. */
+function readable(thrown: unknown): unknown {
+  try {
+    newFailure(thrown);
+    return thrown;
+  } catch {
+    return new UsageError("the function has thrown a value that cannot be read: throw an Error whose message is a string");
+  }
+}
 
 export function queryResult(run: Run, query: api.WorkflowQuery, error?: unknown): Init<api.WorkflowQueryResult> {
   try {
     if (error) throw error;
     return { resultType: api.QueryResultType.ANSWERED, answer: run.answer(query) };
   } catch (thrown) {
-    return { resultType: api.QueryResultType.FAILED, errorMessage: newFailure(thrown).message };
+    return { resultType: api.QueryResultType.FAILED, errorMessage: newFailure(readable(thrown)).message };
   }
 }
 
@@ -44,14 +91,14 @@ export class Turn {
   private closing?: Init<api.Command>;
 
   constructor(
-    private readonly runs: Runs,
+    private readonly runs: Shared,
     private readonly task: WorkflowTask,
   ) {
     // A whole history may be another one than the cache has seen, after a restore or a deletion.
     const entry = runs.cache.take(this.runId);
     const continues =
       entry?.startedId === task.previousStartedEventId && this.firstId > 1 && this.firstId <= entry.run.readId + 3;
-    this.entry = continues ? entry : { run: new Run(this.worker, task.workflowExecution.workflowId), byteCount: 0, startedId: 0 };
+    this.entry = continues ? entry : newEntry(runs, task.workflowExecution);
   }
 
   async perform(): Promise<void> {
@@ -69,8 +116,10 @@ export class Turn {
       sent = performance.now();
       this.accept(await client.channel.send(COMPLETE, data, { patience: worker.app.lease }), sent);
     } catch (error) {
+      // The server repeats the task, and a new replay takes the place of this one.
+      this.entry.run.onDisturbed = undefined;
       if (sent) this.refused(error as CallError);
-      else this.fail(error);
+      else this.fail(readable(error));
       runs.release(runId);
     }
     worker.steps.reservedCount -= this.eagerCount;
@@ -97,18 +146,20 @@ export class Turn {
       throw new Error("the history has a gap, as it can after a restore; the next attempt reads it again");
     }
     entry.byteCount = last.workflowTaskStartedEventAttributes.historySizeBytes;
+    this.runs.disturbances.check(this.runId);
     await feed(run, events);
     const completion: Completion = { taskToken: task.taskToken, commands: [] };
-    if (!task.previousStartedEventId) completion.sdkMetadata = { sdkName: "raftoral-typescript", langUsedFlags: [FORMAT] };
+    if (!run.hasRecordedRules) completion.sdkMetadata = { sdkName: "raftoral-typescript", langUsedFlags: flagsOf(run.rules) };
     if (task.messages.length || run.updates)
       completion.messages = await run.ownUpdates().deliver(task.messages, completion.commands);
     if (run.notes.length) completion.commands.push(...run.notes.splice(0));
     this.closing = run.closingCommand();
     if (this.closing) {
-      completion.commands.push(this.closing);
+      completion.commands.push(...run.markers(), this.closing);
       this.withdrawn = [...run.open.values()];
     } else {
       this.addOperations(run, completion);
+      completion.commands.push(...run.markers());
     }
     for (const id in task.queries)
       completion.queryResults = { ...completion.queryResults, [id]: queryResult(run, task.queries[id]) };
@@ -125,26 +176,34 @@ export class Turn {
     }
     let openCount = 0;
     let byteCount = 0;
+    let isFull = false;
     for (const operation of run.recorded.values()) openCount += Number(operation.isWork);
     const canPause = this.worker.client.limits.pausesSteps;
     for (const operation of run.unsent) {
       if (!operation.command || (operation.isWork && openCount >= OPEN_WORK_COUNT_MAX)) continue;
-      if (byteCount > INPUT_BYTE_COUNT_MAX) completion.forceCreateNewWorkflowTask = true;
-      if (byteCount > INPUT_BYTE_COUNT_MAX || !this.hasRoom(openCount)) break;
+      if (byteCount > INPUT_BYTE_COUNT_MAX) {
+        completion.forceCreateNewWorkflowTask = true;
+        break;
+      }
+      // A deadline must begin, also while the work that it limits waits for room.
+      if (operation.isWork) isFull ||= !this.hasRoom(openCount, openCount && openCount + 1, byteCount + operation.inputByteCount);
+      if (operation.isWork ? isFull : !this.hasRoom(openCount, 0, byteCount)) continue;
       openCount += Number(operation.isWork);
       byteCount += operation.inputByteCount;
       if (operation instanceof Step && this.worker.steps.reserve(operation)) this.eagerCount++;
       if (!canPause && operation instanceof Activity && (operation.isBound || operation.choosesPause)) this.pausing = operation;
-      completion.commands.push(operation.command);
+      const isShown = operation instanceof Wait && run.rules.format > 1;
+      completion.commands.push(isShown ? summarized(operation.command, operation.describe()) : operation.command);
       run.unsent.delete(operation);
     }
   }
 
-  /** Throws unless open work is left, which usually needs fewer events than are set aside for it. */
-  private hasRoom(openCount: number): boolean {
+  /** Throws unless open work is left, which usually needs less room than is set aside for it. */
+  private hasRoom(openCount: number, resultCount: number, inputByteCount: number): boolean {
     const { client } = this.worker;
     const eventShare = (this.task.startedEventId + EVENTS_OF_STEP * (openCount + 1)) / client.limits.historyEvents;
-    const fits = Math.max(eventShare, this.entry.byteCount / client.limits.historyBytes) <= HISTORY_SHARE_MAX;
+    const byteCount = this.entry.run.room.expected(resultCount) + inputByteCount;
+    const fits = Math.max(eventShare, byteCount / client.limits.historyBytes) <= HISTORY_SHARE_MAX;
     if (fits || openCount) return fits;
     client.learnLimits();
     throw new UsageError(

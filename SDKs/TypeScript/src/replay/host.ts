@@ -1,0 +1,29 @@
+// What a run needs of the layers above it.
+
+import type { Logger, Schema, StartOptions, StepOptions } from "../options";
+import type { Context } from "../types";
+import type { Init } from "../wire/protobuf";
+import type { Payloads, StartWorkflowExecutionRequest } from "../wire/schema";
+
+/** What `app.function` or `app.remote` returns. Only the former has a body. */
+export interface Startable {
+  readonly name: string;
+  readonly body?: (ctx: Context, ...args: unknown[]) => Promise<unknown>;
+  readonly declared: { schema?: Schema<unknown> };
+  readonly chosen: StartOptions;
+  startFields(workflowId: string, input?: Payloads, mayRepeat?: boolean): Init<StartWorkflowExecutionRequest>;
+}
+
+/** A worker, or the replay of an export. */
+export interface Host {
+  readonly app: {
+    readonly queue: string;
+    readonly lease: number;
+    readonly isStrict: boolean;
+    readonly onMaxAttempts: StepOptions["onMaxAttempts"];
+    definition(name: string): Startable;
+    readonly clients: { inStepOf<T>(worker: object, body: () => T): T };
+  };
+  readonly logger: Logger;
+  checked(packed: Payloads, what: string): Payloads;
+}

@@ -1,0 +1,96 @@
+// What a function waits for. Most operations have a command, and an event of the history ends them.
+
+import { Cancelled, ignore } from "../errors";
+import type { Schema } from "../options";
+import type { Init } from "../wire/protobuf";
+import type { Command, Payloads } from "../wire/schema";
+import type { Moment } from "./ids";
+
+/** A scope, as its operations and the scopes within it see it. */
+export interface Branch {
+  readonly run: Owner;
+  readonly parent: Branch | undefined;
+  readonly updateId: string | undefined;
+  readonly isCancelled: boolean;
+  isClosed(): boolean;
+  isCancelledAbove(): boolean;
+}
+
+/** A run, as its operations see it. */
+export interface Owner {
+  readonly open: Map<string, Operation>;
+  readonly unsent: Set<Operation>;
+  readonly unwanted: Set<Operation>;
+  readonly moment: Moment;
+  scope(): Branch | undefined;
+  begin(operation: Operation): void;
+  wake(cause: Moment): void;
+  read(operation: Operation, result: Payloads, schema?: Schema<unknown>): unknown;
+}
+
+export class Operation {
+  readonly scope = this.run.scope();
+  readonly moment = this.run.moment;
+  readonly promise: Promise<never>;
+  /** Of the event that records its command. */
+  eventId = 0;
+  isUnwanted = false;
+  /** Whether it ends by itself, and counts toward the run's open work. */
+  isWork = true;
+  isStep = false;
+  /** Whether this process has called its body. */
+  isEntered = false;
+  inputByteCount = 0;
+  schema?: Schema<unknown>;
+  /** Is asked whenever the code is blocked, if the run polls it. It calls `end` or `complete` if the wait is over. */
+  poll?: () => void;
+  private resolve!: (value: never) => void;
+  private reject!: (error: unknown) => void;
+
+  constructor(
+    readonly run: Owner,
+    readonly id: string,
+    public command?: Init<Command>,
+  ) {
+    this.promise = new Promise((resolve, reject) => {
+      this.resolve = resolve;
+      this.reject = reject;
+    });
+    run.begin(this);
+  }
+
+  /** What an operator reads after "waits for". */
+  describe(): string {
+    return this.isStep ? `step ${this.id}` : this.id;
+  }
+
+  /** The command that cancels it, if that is possible now. */
+  withdrawal(): Init<Command> | undefined {
+    return undefined;
+  }
+
+  /** Once work is recorded, its caller gets `Cancelled` only with its end. */
+  cancel(): void {
+    if (this.isUnwanted || !this.run.open.has(this.id)) return;
+    this.isUnwanted = true;
+    if (!this.eventId || !this.isWork) this.end();
+    if (this.eventId) this.run.unwanted.add(this);
+  }
+
+  end(value?: unknown, error?: unknown): void {
+    this.run.unwanted.delete(this);
+    if (!this.run.open.delete(this.id)) return;
+    this.run.unsent.delete(this);
+    this.run.wake(this.moment);
+    if (this.isUnwanted || error) {
+      this.promise.catch(ignore);
+      this.reject(this.isUnwanted ? new Cancelled(`${this.id} was cancelled`) : error);
+    } else {
+      this.resolve(value as never);
+    }
+  }
+
+  complete(result: Payloads): void {
+    this.end(this.run.read(this, result, this.isUnwanted ? undefined : this.schema));
+  }
+}

@@ -1,0 +1,156 @@
+// All that depends on how Node.js, Bun and Deno work inside. `checkRuntime` tests it when an app begins to serve.
+
+import type { AsyncResource } from "node:async_hooks";
+import type { EventEmitter } from "node:events";
+import { ignore, intended, UsageError } from "../errors";
+
+type Listener = (...details: unknown[]) => void;
+const REJECTION = "unhandledRejection";
+const events: EventEmitter = process;
+const { Bun, Deno } = globalThis as { Bun?: { main: string }; Deno?: object };
+
+// Bun runs the first tick of a process before the microtasks that are queued.
+process.nextTick(ignore);
+
+/** Resolves when the code is blocked: a tick that a microtask has queued follows all further microtasks. */
+export function blocked(): Promise<void> {
+  return new Promise((resolve) => Promise.resolve().then(() => process.nextTick(resolve)));
+}
+
+function absorb(reason: unknown): void {
+  try {
+    if (!intended(reason)) console.warn("a branch of a durable function has failed, and nothing awaits it yet:", reason);
+  } catch {
+    // An error that cannot be printed must not end the process either.
+  }
+}
+
+/** Node.js reports rejections through `process.emit`, after each macrotask. */
+function guardNode(): () => void {
+  const outer = events.emit;
+  events.emit = (name, ...details) => {
+    if (name === REJECTION) absorb(details[0]);
+    return name === REJECTION || name === "rejectionHandled" || outer.call(process, name, ...details);
+  };
+  return () => {
+    events.emit = outer;
+  };
+}
+
+/** Deno reports them as events of the global object, after each macrotask. */
+function guardDeno(): () => void {
+  const target = globalThis as unknown as EventTarget;
+  const listener = (event: Event): void => {
+    event.preventDefault();
+    event.stopImmediatePropagation();
+    absorb(Reflect.get(event, "reason"));
+  };
+  target.addEventListener("unhandledrejection", listener, { capture: true });
+  return () => target.removeEventListener("unhandledrejection", listener, { capture: true });
+}
+
+/** Bun reports the rejections of many macrotasks together, in order. So two rejections of the SDK bracket those of functions. */
+class BunGuard {
+  private readonly opening = Symbol("durable functions begin");
+  private readonly closing = Symbol("durable functions end");
+  private bracketCount = 0;
+  private isWithin = false;
+  /** The application's listeners, which get only its own rejections. */
+  private readonly hidden: Listener[] = [];
+
+  readonly guard = (): (() => void) => {
+    if (!this.bracketCount++) {
+      events.on(REJECTION, this.route).on("newListener", this.hideSoon);
+      this.hide();
+    }
+    Promise.reject(this.opening);
+    return () => void Promise.reject(this.closing);
+  };
+
+  private readonly hideSoon = (): void => queueMicrotask(() => this.bracketCount && this.hide());
+
+  private hide(): void {
+    for (const listener of events.rawListeners(REJECTION) as Listener[]) {
+      if (listener === this.route) continue;
+      events.off(REJECTION, listener);
+      this.hidden.push(listener);
+    }
+  }
+
+  private readonly route = (reason: unknown, promise: unknown): void => {
+    if (reason === this.opening) this.isWithin = true;
+    else if (reason === this.closing) this.close();
+    else if (this.isWithin) absorb(reason);
+    else if (this.hidden.length) for (const listener of this.hidden) listener.call(process, reason, promise);
+    else
+      process.nextTick(() => {
+        throw reason;
+      });
+  };
+
+  private close(): void {
+    this.isWithin = false;
+    if (--this.bracketCount) return;
+    events.off("newListener", this.hideSoon);
+    for (const listener of this.hidden.splice(0)) events.on(REJECTION, listener);
+    events.off(REJECTION, this.route);
+  }
+}
+
+function chooseGuard(): () => () => void {
+  if (!Bun) return Deno ? guardDeno : guardNode;
+  // `bun test` asks no listener, and would fail each test for the brackets.
+  return /[._](test|spec)\.[cm]?[jt]sx?$/.test(Bun.main) ? () => ignore : new BunGuard().guard;
+}
+
+const guard = chooseGuard();
+let guardCount = 0;
+let unguard = ignore;
+
+/**
+ * A branch may fail long before its function awaits it. A runtime would end the process for that, and again in each replay.
+ * A later macrotask has to call `releaseRejections`.
+ */
+export function absorbRejections(): void {
+  if (!guardCount++) unguard = guard();
+}
+
+export function releaseRejections(): void {
+  if (!--guardCount) unguard();
+}
+
+/** A framework may load this package within a request. No public call leaves the stores of all `AsyncLocalStorage` objects. */
+export function clearStores(resource: AsyncResource): void {
+  for (const key of Object.getOwnPropertySymbols(resource)) {
+    if (key.description === "kResourceStore" || key.description === "context_frame") Reflect.set(resource, key, undefined);
+  }
+}
+
+/** Remembers who has called `callee`. The result formats that on demand, as `shop.ts:12`, or is empty if it is unknown. */
+export function callerOf(callee: (...args: never[]) => unknown): () => string {
+  const trace: { stack?: unknown } = {};
+  const limit = Error.stackTraceLimit;
+  Reflect.set(Error, "stackTraceLimit", 1);
+  Error.captureStackTrace?.(trace, callee);
+  Reflect.set(Error, "stackTraceLimit", limit);
+  return () => /([^\s/\\(]+:\d+):\d+\)?$/m.exec(String(trace.stack))?.[1] ?? "";
+}
+
+/** Throws `UsageError` unless microtasks, ticks and immediates run in the order on which a replay relies. */
+export async function checkRuntime(): Promise<void> {
+  const order: string[] = [];
+  setImmediate(async () => {
+    blocked()
+      .then(() => order.push("tick"))
+      .then(blocked)
+      .then(() => order.push("tick"));
+    for (let depth = 0; depth < 10; depth++) await undefined;
+    order.push("microtasks");
+  });
+  const seen = await new Promise((resolve) => setImmediate(() => resolve(order.join())));
+  if (seen === "microtasks,tick,tick" && Reflect.set(events, "emit", events.emit)) return;
+  throw new UsageError(
+    "this runtime cannot replay functions, because it orders promises and ticks differently, or has frozen `process`: " +
+      "use Node.js 20 or later, Bun or Deno, without fake timers and without a replacement for Promise",
+  );
+}

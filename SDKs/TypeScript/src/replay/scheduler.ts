@@ -1,0 +1,163 @@
+// When the code of a run may execute: from an event of its history until it is blocked, and never after it has stalled.
+
+import { ignore, UsageError } from "../errors";
+import type { Moment } from "./ids";
+import { isIsolated, isolated } from "./isolation";
+import type { Operation } from "./operation";
+import { absorbRejections, blocked, releaseRejections } from "./runtime";
+
+// Waits that end between two events. A function that has more is in a busy loop.
+const ROUND_COUNT_MAX = 100_000;
+// The calls from outside that a run rejects. Further ones never settle, which ends a loop that retries them.
+const REJECTION_COUNT_MAX = 10_000;
+export const IO_REMEDY =
+  "a durable function runs again after a restart, so it must await only its context: move I/O and timers into a step, " +
+  "and also each limiter, lock or promise that runs share";
+
+export abstract class Scheduler {
+  readonly open = new Map<string, Operation>();
+  readonly polled = new Set<Operation>();
+  moment: Moment = { first: 0, last: 0 };
+  /** How the function has ended. */
+  outcome?: { value: unknown } | { error: unknown };
+  /** Fails the workflow task, also if the code has caught it. */
+  mistake?: unknown;
+  isAwake = false;
+  /** Is told once if something other than the history has continued the code. No workflow task is under way then. */
+  onDisturbed?: (error: Error) => void;
+  protected isActive = false;
+  private isReadOnly = false;
+  private rejectionCount = 0;
+  private readonly chores: { isDue: () => boolean; act: () => void }[] = [];
+
+  /** The function has not ended, and waits for no operation. */
+  protected abstract waitsForNothing(): void;
+
+  /** Says that the code is about to continue. */
+  wake(cause = this.moment): void {
+    const number = this.moment.last + 1;
+    this.moment = { first: number, last: number, cause };
+    this.isAwake = true;
+    this.isActive = true;
+  }
+
+  /** Says that the code continues after all that it has begun since `start`. */
+  join(start: Moment): void {
+    this.moment = { first: start.first, last: this.moment.last, cause: start.cause };
+  }
+
+  whenBlocked(act: () => void): void {
+    this.chores.push({ isDue: () => true, act });
+  }
+
+  /** Resolves when the code is blocked and the condition holds. That precedes the delivery of further signals. */
+  until(isDue: () => boolean): Promise<void> {
+    if (!this.isActive) this.disturb(new UsageError(IO_REMEDY));
+    return new Promise((act) => this.chores.push({ isDue, act }));
+  }
+
+  /** One at a time, so that each branch continues in a moment of its own. */
+  cancelAll(operations: Iterable<Operation>): void {
+    for (const operation of operations) this.whenBlocked(() => operation.cancel());
+  }
+
+  /** Runs the code until it is blocked, and ends one wait at a time until none is due. */
+  async settle(): Promise<void> {
+    try {
+      for (let round = 0; this.isAwake && !this.mistake; round++) {
+        if (round > ROUND_COUNT_MAX)
+          this.refuse("the function is in a loop that waits for nothing: throw Cancelled again, or sleep");
+        await blocked();
+        this.isAwake = false;
+        if (!this.mistake) this.advance();
+      }
+    } catch (error) {
+      this.stall(error);
+    }
+    this.isActive = false;
+    if (this.mistake) throw this.mistake;
+  }
+
+  private advance(): void {
+    const index = this.chores.findIndex((chore) => chore.isDue());
+    if (index >= 0) {
+      this.wake();
+      this.chores.splice(index, 1)[0].act();
+    }
+    // Waits that the function has left behind must not take the signals of the next run.
+    for (const wait of this.outcome ? [] : this.polled) {
+      if (this.isAwake) return;
+      wait.poll?.();
+    }
+    if (!this.isAwake && !this.outcome && !this.open.size) this.waitsForNothing();
+  }
+
+  /** Calls a query, a validator or a condition. */
+  inspect(read: (...args: never[]) => unknown, args: unknown[] = []): unknown {
+    this.isReadOnly = true;
+    try {
+      const result = read(...(args as never[]));
+      return result instanceof Promise
+        ? this.refuse("a query, a validator or a condition cannot wait: remove its `async`")
+        : result;
+    } finally {
+      this.isReadOnly = false;
+    }
+  }
+
+  /** JavaScript can throw any value, also `undefined`. */
+  stall(error: unknown): void {
+    this.mistake ??= error || new Error(`the function has thrown '${error}'`);
+  }
+
+  refuse(message: string): never {
+    const error = new UsageError(message);
+    if (!this.isReadOnly) this.stall(error);
+    throw error;
+  }
+
+  protected disturb(error: Error): void {
+    const tell = this.onDisturbed;
+    this.stall(error);
+    this.onDisturbed = undefined;
+    if (!this.outcome) tell?.(error);
+  }
+
+  /** Telling a body from its function for certain would slow all promises of Node.js 20 down. */
+  private mayBeInStep(): boolean {
+    return !isIsolated() && [...this.open.values()].some((operation) => operation.isEntered);
+  }
+
+  /** The caller may catch the error, so the state of the code no longer follows from the history. */
+  private intrusion(): Error {
+    const error = new UsageError(`only the function itself can use its context: begin no step within a step. Also, ${IO_REMEDY}`);
+    if (this.mayBeInStep()) this.stall(error);
+    else this.disturb(error);
+    return error;
+  }
+
+  checkAccess(): void {
+    if (this.isReadOnly) this.refuse("a query, a validator or a condition can only read: use an update handler instead");
+    if (this.isActive) return;
+    // The error may end a branch that nothing awaits.
+    absorbRejections();
+    setImmediate(releaseRejections);
+    throw this.intrusion();
+  }
+
+  /** What a call that waits returns instead, if it may not begin. */
+  denial(): Promise<never> | undefined {
+    if (this.isReadOnly) this.checkAccess();
+    if (this.isActive) return this.mistake ? new Promise(ignore) : undefined;
+    if (++this.rejectionCount > REJECTION_COUNT_MAX) return new Promise(ignore);
+    if (this.mayBeInStep()) this.checkAccess();
+    // A throw could reach the run that has released a shared limiter. A rejection frees the limiter for the next one.
+    const error = this.intrusion();
+    return new Promise((_, reject) =>
+      isolated(() => {
+        reject(error);
+        return blocked();
+      }),
+    );
+  }
+}

@@ -1,0 +1,131 @@
+// Where a run of format 2 has drawn values and taken signals. These have no commands, so a marker lets a replay recognize them.
+//
+// A position is the event that has woken the code, and the last operation since then. Lines and options are no part of it.
+
+/** A UUID, or a random number. */
+export type DrawKind = "u" | "r";
+const CALLS = { u: "ctx.uuid()", r: "ctx.random()" };
+
+/** What one workflow task records. */
+export interface SeenRecord {
+  draws?: [position: string, firstNumber: number, kinds: string][];
+  signals?: [position: string, name: string, signalId: number][];
+  /** The operations that limits have kept back. */
+  held?: number;
+}
+
+/** A way in which the code differs from its history. Unless it is certain, right code may look the same. */
+export interface Difference {
+  eventId: number;
+  text: string;
+  isCertain: boolean;
+}
+
+export class Seen {
+  private wake: number | string = 0;
+  private after = "";
+  private drawCount = 0;
+  private fresh?: SeenRecord;
+  /** By kind and position. */
+  private readonly draws = new Map<string, { kind: DrawKind; numbers: number[]; usedCount: number; eventId: number }>();
+  /** The kinds that the code has drawn in the past, at a position without a record. */
+  private addedKinds = "";
+  /** The recorded signals that the code has yet to take, by their ids. */
+  private readonly signals = new Map<number, { position: string; name: string; eventId: number }>();
+  private readonly signalPositions = new Set<string>();
+  private readonly found: Difference[] = [];
+
+  private get position(): string {
+    return `${this.wake}/${this.after}`;
+  }
+
+  wokenBy(cause: number | string): void {
+    this.wake = cause;
+    this.after = "";
+  }
+
+  passed(operationId: string): void {
+    this.after = operationId;
+  }
+
+  load({ draws = [], signals = [] }: SeenRecord, eventId: number): void {
+    for (const [position, firstNumber, kinds] of draws) {
+      for (const [index, kind] of ([...kinds] as DrawKind[]).entries()) {
+        const group = this.draws.get(kind + position) ?? { kind, numbers: [] as number[], usedCount: 0, eventId };
+        group.numbers.push(firstNumber + index);
+        this.draws.set(kind + position, group);
+      }
+      this.drawCount = Math.max(this.drawCount, firstNumber + kinds.length - 1);
+    }
+    for (const [position, name, signalId] of signals) {
+      this.signals.set(signalId, { position, name, eventId });
+      this.signalPositions.add(`${position} ${name}`);
+    }
+  }
+
+  /** The number from which the value follows. A draw without a record gets one that no other has had. */
+  draw(kind: DrawKind, isPast: boolean): number {
+    const { position } = this;
+    const group = this.draws.get(kind + position);
+    const recorded = group?.numbers[group.usedCount++];
+    if (recorded) return recorded;
+    if (isPast && !group && !this.addedKinds.includes(kind)) this.addedKinds += kind;
+    this.fresh ??= {};
+    this.fresh.draws ??= [];
+    const last = this.fresh.draws.at(-1);
+    if (last?.[0] === position) last[2] += kind;
+    else this.fresh.draws.push([position, this.drawCount + 1, kind]);
+    return ++this.drawCount;
+  }
+
+  wasTaken(signalId: number): boolean {
+    return this.signals.has(signalId);
+  }
+
+  take(name: string, signalId: number, isPast: boolean): void {
+    const { position } = this;
+    const recorded = this.signals.get(signalId);
+    this.signals.delete(signalId);
+    this.after = `signal ${name}`;
+    if (recorded) {
+      if (recorded.position === position) return;
+      const text = `records that the function took the signal '${name}' at another point`;
+      this.found.push({ eventId: recorded.eventId, text, isCertain: this.signalPositions.has(`${position} ${name}`) });
+      return;
+    }
+    if (isPast) {
+      const text = `has brought a signal '${name}' that the function left unread, but now it takes that`;
+      this.found.push({ eventId: Math.max(1, signalId), text, isCertain: false });
+    }
+    this.fresh ??= {};
+    this.fresh.signals ??= [];
+    this.fresh.signals.push([position, name, signalId]);
+  }
+
+  /** Ends a replay, and drops the records. Draws that were only added, or only removed, leave the others as they were. */
+  differences(): Difference[] {
+    const found = this.found.splice(0);
+    for (const { kind, numbers, usedCount, eventId } of this.draws.values()) {
+      if (usedCount && usedCount !== numbers.length) {
+        const text = `records ${numbers.length} of ${CALLS[kind]} at a point where the function now draws ${usedCount}`;
+        found.push({ eventId, text, isCertain: false });
+      }
+      if (usedCount < numbers.length && this.addedKinds.includes(kind)) {
+        found.push({ eventId, text: `records a ${CALLS[kind]} that the function now draws at another point`, isCertain: true });
+      }
+    }
+    for (const { name, eventId } of this.signals.values()) {
+      found.push({ eventId, text: `records that the function took a signal '${name}', but now it does not`, isCertain: false });
+    }
+    this.draws.clear();
+    this.signalPositions.clear();
+    return found;
+  }
+
+  /** What the history lacks, if anything. */
+  flush(held: number): SeenRecord | undefined {
+    const { fresh } = this;
+    this.fresh = undefined;
+    return held ? { ...fresh, held } : fresh;
+  }
+}

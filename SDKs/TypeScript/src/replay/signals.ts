@@ -1,0 +1,86 @@
+// The signals that a run has got, and that its code has not taken yet.
+
+import { Unfit } from "../errors";
+import { decode, encode } from "../wire/protobuf";
+import type { Payload, Payloads } from "../wire/schema";
+import { pack, put, take } from "../wire/values";
+import { marker, summarized, UNFIT_MARKER } from "./markers";
+import type { Operation } from "./operation";
+import type { Seen } from "./seen";
+import type { RunState } from "./state";
+
+/** A worker sends it to get a workflow task. The code never sees it. */
+export const WAKE_SIGNAL = "raftoral/wake";
+
+interface Arrival {
+  name: string;
+  /** The id of its event, or -1, -2… if the former run has passed it on. */
+  id: number;
+  payload: Payload;
+}
+
+export class Signals {
+  /** The ids of those that were set aside. A replay skips them, also if they would fit now. */
+  readonly unfit = new Set<number>();
+  private readonly unread = new Map<string, Arrival[]>();
+  private isReading = false;
+
+  constructor(private readonly run: RunState) {}
+
+  add(name: string, id: number, payload = put(undefined)): void {
+    if (this.unfit.delete(id)) return;
+    const arrival = { name, id, payload };
+    if (!this.unread.get(name)?.push(arrival)) this.unread.set(name, [arrival]);
+  }
+
+  /** Takes the header that `carried` has made. */
+  inherit(header: Payload): void {
+    const [names, ...payloads] = decode("Payloads", header.data).payloads;
+    for (const [index, name] of (take(names) as string[]).entries()) this.add(name, -1 - index, payloads[index]);
+  }
+
+  /** The unread signals for the next run, if there are any. */
+  carried(): { packed: Payloads; header: Payload } | undefined {
+    const arrivals = [...this.unread.values()].flat();
+    if (!arrivals.length) return undefined;
+    const packed = { payloads: [put(arrivals.map(({ name }) => name)), ...arrivals.map(({ payload }) => payload)] };
+    return { packed, header: put(encode("Payloads", this.run.host.checked(packed, "the list of unread signals"))) };
+  }
+
+  /** Ends the wait with the oldest signal of this name that fits, if there is one. */
+  offer(name: string, wait: Operation): void {
+    const { run } = this;
+    if (this.isReading) run.refuse("the schema of a signal waits for I/O or a timer: move that check into a step");
+    const arrival = this.unread.get(name)?.shift();
+    if (!arrival) return;
+    if (run.seen) this.read(arrival, wait, run.seen);
+    else wait.complete({ payloads: [arrival.payload] });
+  }
+
+  /** The code stays blocked meanwhile, so a replay that skips an unfit signal has the same order. */
+  private async read(arrival: Arrival, wait: Operation, seen: Seen): Promise<void> {
+    const { run } = this;
+    const { name, id, payload } = arrival;
+    run.isAwake = true;
+    this.isReading = true;
+    try {
+      const stored = run.rules.take(payload);
+      const reading = { pins: run, key: `signal ${id}` };
+      const value = wait.schema ? await run.rules.validated(stored, wait.schema, `the signal '${name}'`, reading) : stored;
+      if (run.mistake) return;
+      seen.take(name, id, run.isReplaying);
+      wait.end(value);
+    } catch (error) {
+      // If earlier code has read the signal, it is the schema that has changed.
+      if (error instanceof Unfit && !seen.wasTaken(id)) this.setAside(arrival, error);
+      else run.stall(error);
+    }
+    this.isReading = false;
+  }
+
+  private setAside({ name, id }: Arrival, error: Error): void {
+    const { run } = this;
+    run.notes.push(summarized(marker(UNFIT_MARKER, { signal: pack(id) }), `signal '${name}' does not fit its schema`));
+    run.logger.warn(`the run ${JSON.stringify(run.workflowId)} sets a signal aside, and waits for the next: ${error.message}`);
+  }
+}

@@ -1,0 +1,152 @@
+// The state that the operations of a run share: their ids, their values, and the commands that the history lacks.
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { ignore } from "../errors";
+import type { Logger, Schema } from "../options";
+import type { Init } from "../wire/protobuf";
+import { FORMAT_1, PIN_MARKER, type Pins } from "../wire/rules";
+import type * as api from "../wire/schema";
+import { pack, sizeOf } from "../wire/values";
+import type { Host } from "./host";
+import { type StepID, StepIDs } from "./ids";
+import { isIsolated } from "./isolation";
+import { marker } from "./markers";
+import type { Branch, Operation, Owner } from "./operation";
+import { Room } from "./room";
+import { Scheduler } from "./scheduler";
+import type { Seen } from "./seen";
+
+/** It slows all promises of Node.js 20 down, but only once it is used. */
+export const scopes = new AsyncLocalStorage<Branch>();
+
+export abstract class RunState extends Scheduler implements Owner, Pins {
+  /** Its keys derive from this: the run that resets and repairs have started from, or what its parent or predecessor has chosen. */
+  originalId = "";
+  /** Of its function. */
+  name = "";
+  queue = "";
+  header?: api.Header;
+  /** The history format and the strictness with which the run began. */
+  rules = FORMAT_1;
+  /** From format 2 on. */
+  seen?: Seen;
+  readonly room = new Room();
+  readonly unsent = new Set<Operation>();
+  readonly unwanted = new Set<Operation>();
+  readonly recorded = new Map<number, Operation>();
+  /** Each with the function that abandons its block. */
+  readonly sagas = new Map<Branch, () => void>();
+  /** The compensations of this moment that no operation has followed yet. */
+  undos: { undone?: StepID }[] = [];
+  /** Commands that nothing waits for: markers and search attributes. */
+  readonly notes: Init<api.Command>[] = [];
+  /** The values that schemas have drawn. */
+  readonly pins = new Map<string, api.Payload>();
+  isReplaying = false;
+  isCancelRequested = false;
+  /** The server's advice to continue as new: in the last workflow task that has started, and as the code sees it. */
+  isLong = false;
+  seemsLong = false;
+  readonly stepIds = new StepIDs();
+  /** It is silent in a replay. */
+  readonly logger: Logger = {
+    debug: this.writer("debug"),
+    info: this.writer("info"),
+    warn: this.writer("warn"),
+    error: this.writer("error"),
+  };
+  private readonly counts = new Map<string, number>();
+
+  /** A copy only answers queries and supplies the bodies of steps. */
+  constructor(
+    readonly host: Host,
+    readonly workflowId: string,
+    readonly isCopy = false,
+  ) {
+    super();
+  }
+
+  /** None while the function or a saga runs, or an update waits for its work. Throws the function's bug. */
+  abstract closingCommand(): Init<api.Command> | undefined;
+
+  private writer(level: keyof Logger): Logger["info"] {
+    return (...parts) => {
+      if (!isIsolated() || !(this.isReplaying || this.isCopy)) this.log(level, ...parts);
+    };
+  }
+
+  /** A logger reads the clock and does I/O, so it runs outside of the function. Its error would end the process there. */
+  log(level: keyof Logger, ...parts: Parameters<Logger["info"]>): void {
+    setImmediate(() => {
+      try {
+        this.host.logger[level](...parts);
+      } catch (error) {
+        console.error(`the logger has failed for the run ${JSON.stringify(this.workflowId)}:`, error);
+      }
+    });
+  }
+
+  scope(): Branch | undefined {
+    const scope = scopes.getStore();
+    return scope?.run === this ? scope : undefined;
+  }
+
+  wake(cause = this.moment): void {
+    super.wake(cause);
+    if (this.undos.length) this.undos = [];
+  }
+
+  begin(operation: Operation): void {
+    this.open.set(operation.id, operation);
+    this.seen?.passed(operation.id);
+    if (this.undos.length) this.undos = [];
+    if (operation.command) this.unsent.add(operation);
+    if (operation.scope?.isClosed()) this.whenBlocked(() => operation.cancel());
+  }
+
+  /** For operations other than steps. Their ids do not end like `#1`, so they clash with none. */
+  nextId(name: string): string {
+    const count = (this.counts.get(name) ?? 0) + 1;
+    this.counts.set(name, count);
+    return `${name}-${count}`;
+  }
+
+  /** The steps of an update are counted apart, because updates overlap. */
+  stepId(name: string): StepID {
+    const updateId = this.scope()?.updateId;
+    return this.stepIds.next(updateId ? `${updateId}/${name}` : name, this.moment);
+  }
+
+  /** Packs values of the function. Code that caught the error would take another path under other limits. */
+  store(values: readonly unknown[], what: string): api.Payloads {
+    try {
+      return this.host.checked(this.rules.pack(values, what, this.logger), what);
+    } catch (error) {
+      if (this.rules.format > 1) this.stall(error);
+      throw error;
+    }
+  }
+
+  /** From format 2 on, code never sees that a result is unfit: it would take work that has succeeded for failed. */
+  read(operation: Operation, result: api.Payloads, schema?: Schema<unknown>): unknown {
+    const { id, isStep } = operation;
+    this.room.release(operation, sizeOf(result));
+    const value = this.rules.unpack(result);
+    if (!schema) return value;
+    const reading = this.rules.validated(value, schema, `the value of ${id}`, { pins: this, key: id, isStep });
+    if (this.rules.format === 1) return reading;
+    return reading.catch((error) => {
+      this.stall(error);
+      return new Promise(ignore);
+    });
+  }
+
+  pinned(key: string): api.Payload | undefined {
+    return this.pins.get(key);
+  }
+
+  pin(key: string, payload: api.Payload): void {
+    this.pins.set(key, payload);
+    this.notes.push(marker(PIN_MARKER, { key: pack(key), value: { payloads: [payload] } }));
+  }
+}

@@ -1,0 +1,127 @@
+// Decides whether changed code still fits a history. Workers, their copies and `testing.replay` all get this verdict.
+
+import { Mismatch } from "../errors";
+import { lengthOf } from "../wire/durations";
+import { EventType, type HistoryEvent } from "../wire/schema";
+import { unpack } from "../wire/values";
+import { SEEN_MARKER } from "./markers";
+import type { Operation } from "./operation";
+import type { Wait } from "./operations";
+import type { Run } from "./run";
+import type { Difference, Seen, SeenRecord } from "./seen";
+
+// Servers shorten very long timers, so all lengths beyond this count as equal.
+const TIMER_MILLISECONDS_MAX = 50 * 365 * 86_400_000;
+// The doubts that an app remembers, so as to log each only once.
+const LOGGED_COUNT_MAX = 1_000;
+const ENDS = /^WORKFLOW_EXECUTION_(COMPLETED|FAILED|CANCELED|CONTINUED_AS_NEW)$/;
+const logged = new WeakMap<object, Set<string>>();
+
+/** Diagnosis and repairs read the beginning of the message. A bug that has ended the function is thrown instead. */
+function differs(run: Run, eventId: number, text: string): Mismatch {
+  run.closingCommand();
+  return new Mismatch(
+    `[TMPRL1100] Event ${eventId} ${text}. If its steps have changed, restore the former code, or guard the change with ctx.patched`,
+  );
+}
+
+export function mismatch(run: Run, eventId: number, recorded: string): Mismatch {
+  const ids = [...(run.unsent.size ? run.unsent : run.open).values()].slice(0, 5).map((operation) => operation.id);
+  const state = run.outcome ? "has ended" : `waits for ${ids.join(", ")}`;
+  return differs(run, eventId, `records ${recorded}, but the function ${state}`);
+}
+
+/** Whether a command of the function has ended the run with this event. */
+export function isOwnEnd(event: HistoryEvent): boolean {
+  return ENDS.test(EventType[event.eventType]);
+}
+
+/** Follows the replay of a whole history of format 2, and finds what the ids of commands do not show. */
+export class Verdict {
+  /** The timers whose end the code has seen, by the ids of their first events. Their lengths no longer matter. */
+  private readonly pastTimers = new Set<number>();
+  private readonly isClosed: boolean;
+  /** What today's code would have sent in the last workflow task of a strict run. */
+  private task?: { eventId: number; unsent: Operation[]; heldCount: number; hasEnded: boolean };
+
+  constructor(
+    private readonly run: Run,
+    private readonly seen: Seen,
+    events: HistoryEvent[],
+    decidedId: number,
+  ) {
+    for (const event of events) {
+      if (event.eventType === EventType.TIMER_CANCELED) this.pastTimers.add(event.timerCanceledEventAttributes.startedEventId);
+      if (event.eventType === EventType.TIMER_FIRED && event.eventId < decidedId) {
+        this.pastTimers.add(event.timerFiredEventAttributes.startedEventId);
+      }
+    }
+    this.isClosed = isOwnEnd(events[events.length - 1]);
+  }
+
+  /** Comes after the code has reacted to the event. */
+  observe(event: HistoryEvent): void {
+    switch (event.eventType) {
+      case EventType.TIMER_STARTED:
+        this.checkTimer(event);
+        break;
+      case EventType.WORKFLOW_TASK_COMPLETED:
+        this.beginTask(event.eventId);
+        break;
+      case EventType.WORKFLOW_EXECUTION_UPDATE_ACCEPTED:
+        this.beginTask(this.task?.eventId ?? event.eventId);
+        break;
+      case EventType.MARKER_RECORDED: {
+        const { markerName, details } = event.markerRecordedEventAttributes;
+        if (this.task && markerName === SEEN_MARKER) this.task.heldCount = (unpack(details.seen) as SeenRecord).held ?? 0;
+        break;
+      }
+      case EventType.WORKFLOW_TASK_STARTED:
+        this.endTask();
+    }
+  }
+
+  /** Throws unless the code fits. */
+  conclude(): void {
+    if (!this.isClosed) this.endTask();
+    for (const difference of this.seen.differences().sort((one, other) => one.eventId - other.eventId)) this.judge(difference);
+  }
+
+  private beginTask(eventId: number): void {
+    const { run } = this;
+    if (run.rules.isStrict) this.task = { eventId, unsent: [...run.unsent], heldCount: 0, hasEnded: run.hasEnded() };
+  }
+
+  /** Code that does more in the past than the history has may have lost a wait. */
+  private endTask(): void {
+    if (!this.task) return;
+    const { eventId, unsent, heldCount, hasEnded } = this.task;
+    this.task = undefined;
+    if (hasEnded) throw differs(this.run, eventId, "records that the run went on, but the function has ended");
+    const missing = unsent.filter((operation) => !operation.eventId);
+    if (missing.length <= heldCount) return;
+    throw differs(this.run, eventId, `records a workflow task without ${missing[0].id}, but the function now begins that there`);
+  }
+
+  private checkTimer({ eventId, timerStartedEventAttributes: { timerId, startToFireTimeout } }: HistoryEvent): void {
+    const before = Math.min(lengthOf(startToFireTimeout), TIMER_MILLISECONDS_MAX);
+    const now = Math.min((this.run.recorded.get(eventId) as Wait).span, TIMER_MILLISECONDS_MAX);
+    if (Math.abs(now - before) <= 1 || this.isClosed || this.pastTimers.has(eventId)) return;
+    const text = `records ${timerId} with ${before} ms, but the function now waits ${now} ms`;
+    this.judge({ eventId, text, isCertain: false });
+  }
+
+  private judge({ eventId, text, isCertain }: Difference): void {
+    const { run } = this;
+    if (isCertain || run.rules.isStrict) throw differs(run, eventId, text);
+    const known = logged.get(run.host.app) ?? new Set();
+    const key = `${run.name} ${text.replace(/\d+/g, "")}`;
+    if (known.has(key) || known.size >= LOGGED_COUNT_MAX) return;
+    logged.set(run.host.app, known.add(key));
+    run.log(
+      "warn",
+      `the code of ${run.name} has changed: event ${eventId} of the run ${JSON.stringify(run.workflowId)} ${text}. ` +
+        "The run continues, because it is not strict. Guard such changes with ctx.patched",
+    );
+  }
+}

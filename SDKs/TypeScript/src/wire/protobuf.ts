@@ -97,23 +97,28 @@ class Reader {
     return this.at + size;
   }
 
-  value({ kind, tag, type }: Field): unknown {
+  /** A message that occurs again is merged into `former`, by the encoding's section "Last One Wins". */
+  value({ kind, tag, type }: Field, former?: unknown): unknown {
     if (kind === Kind.integer) return this.varint();
     if (kind === Kind.bool) return this.varint() !== 0;
     const end = this.end(tag & 7);
-    if (kind === Kind.message) return this.message(type, end);
+    if (kind === Kind.message) return this.message(type, end, former as Fields | undefined);
     const { at, data } = this;
     this.at = end;
     if (kind === Kind.string) return data.toString(undefined, at, end);
     return kind === Kind.bytes ? data.subarray(at, end) : kind === Kind.float ? data.readFloatLE(at) : data.readDoubleLE(at);
   }
 
-  message(type: Type, end: number): Fields {
-    const message: Fields = Object.create(type.defaults);
+  message(type: Type, end: number, former?: Fields): Fields {
+    const message: Fields = former ?? Object.create(type.defaults);
+    // Fields usually come in order, and only the others can be repetitions.
+    let highestTag = former ? Infinity : 0;
     while (this.at < end) {
       const tag = this.varint();
       const field = type.byNumber[tag >>> 3];
-      if (field?.tag === tag && field.shape === Shape.one) message[field.name] = this.value(field);
+      const earlier = field && tag <= highestTag && has(message, field.name) ? message[field.name] : undefined;
+      highestTag = Math.max(highestTag, tag);
+      if (field?.tag === tag && field.shape === Shape.one) message[field.name] = this.value(field, earlier);
       else if (field?.shape && (field.tag === tag || (tag & 7) === Wire.sized)) this.repeat(message, field, field.tag !== tag);
       else if ((tag & 7) === Wire.varint) this.varint();
       else this.at = this.end(tag & 7);

@@ -5,16 +5,17 @@ import contextvars
 import random
 import weakref
 from collections.abc import Callable, Coroutine
-from typing import Any
+from typing import Any, TypeVar
 
-from google.protobuf.message import DecodeError
+from google.protobuf.message import DecodeError, Message
 
 from .._errors import CallError, log
 from .codec import convert
 from .http2 import HTTP2Link
-from .link import Link, Peers
-from .messages import Message, Method
+from .link import UNSENT, Link, Peers
+from .pool import Method, Request, Response
 from .settings import Settings
+from .statuses import refuses_size
 
 # The connections of one client. Further calls wait for room.
 LINK_COUNT_MAX = 200
@@ -22,30 +23,42 @@ LINK_COUNT_MAX = 200
 TOKEN_SECONDS = 30
 # The node is left after so many answers `UNAVAILABLE` in a row.
 UNAVAILABLE_COUNT_MAX = 3
+# The time between two connections while no node works. It grows as in gRPC's "Connection Backoff Protocol", but ends far
+# below its 120 s, because a worker must be back before its leases end.
+BACKOFF_SECONDS_MIN, BACKOFF_SECONDS_MAX = 0.05, 1.0
+# A wait that fails after this time was held, and then ended by a proxy.
+HELD_SECONDS_MIN = 0.9
 PASSING_CODES = {"UNAVAILABLE", "RESOURCE_EXHAUSTED", "DEADLINE_EXCEEDED", "ABORTED", "CANCELLED", "INTERNAL"}
 
-# Gets an error or the answer, from a plain callback of the event loop.
-Answered = Callable[[CallError | None, Message], None]
+M = TypeVar("M", bound=Message)
+# Gets an error and None, or None and the answer, from a plain callback of the event loop.
+Answered = Callable[[CallError | None, M], None]
+
+
+class TooLarge(CallError):
+    """A proxy or the server refuses the request for its size, so no retry helps."""
 
 
 class Call:
     """Each attempt sends the same bytes, and so the same request id."""
 
-    __slots__ = ("answered", "channel", "data", "has_renewed", "link", "method", "patience", "pause", "sent", "timeout", "until")
     link: Link
+    sent: object = None
+    has_renewed = is_wait = False
+    pause = 0.01
+    began = until = 0.0
 
     def __init__(
-        self, channel: "Channel", method: Method, data: bytes, answered: Answered, timeout: float, patience: float
+        self, channel: "Channel", method: Method[Any, Any], data: bytes, answered: Answered[Any], timeout: float, patience: float
     ) -> None:
         self.channel, self.method, self.data, self.answered = channel, method, data, answered
         self.timeout, self.patience = timeout, patience
-        self.pause, self.until, self.has_renewed = 0.01, 0.0, False
-        self.sent: object = None
 
     def attempt(self) -> None:
         channel = self.channel
         if self not in channel.calls:
             return
+        self.began = channel.loop.time()
         if link := channel.free_link():
             self.link, self.sent = link, link.call(self.method.path, self.data, self.timeout, self.ended)
         else:
@@ -55,27 +68,41 @@ class Call:
         channel, self.sent = self.channel, None
         if self not in channel.calls:
             return
-        if code == "OK":
-            channel.unavailable_count = 0
-            try:
-                answer = self.method.response.FromString(data)
-            except DecodeError:
-                return self.ended("INTERNAL", b"the answer cannot be read")
-            channel.calls.remove(self)
-            return self.answered(None, answer)
-        now, text = channel.loop.time(), data.decode(errors="replace")
+        if code != "OK":
+            return self.failed(code, data.decode(errors="replace"))
+        channel.unavailable_count = channel.change_count = 0
+        try:
+            answer = self.method.response.FromString(data)
+        except DecodeError:
+            return self.failed("INTERNAL", "the answer cannot be read")
+        channel.calls.remove(self)
+        self.answered(None, answer)
+
+    def failed(self, code: str, text: str) -> None:
+        channel, now = self.channel, self.channel.loop.time()
+        if code == UNSENT:
+            self.until = self.until and self.until + now - self.began
+            return self.attempt()
         self.until = self.until or now + self.patience
         if code == "UNAVAILABLE":
             channel.distrust(self.link)
         if code == "UNAUTHENTICATED" and not self.has_renewed:
             self.has_renewed = True
             channel.renew_token().add_done_callback(lambda _: self.attempt())
-        elif code in PASSING_CODES and now < self.until and not (code == "RESOURCE_EXHAUSTED" and len(self.data) > 4 << 20):
+        elif refuses_size(code, text, len(self.data)):
+            remedy = "raise the limit of your proxy, or store large values elsewhere"
+            self.give_up("OUT_OF_RANGE", f"a request of {len(self.data)} bytes is too large ({text}): {remedy}", TooLarge)
+        elif self.is_wait and now - self.began >= HELD_SECONDS_MIN and (code in PASSING_CODES or code == "UNKNOWN"):
+            self.give_up("DEADLINE_EXCEEDED", text)
+        elif code in PASSING_CODES and now < self.until:
             channel.loop.call_later(self.pause * channel.random.uniform(0.5, 1), self.attempt)
             self.pause = min(1, 2 * self.pause)
         else:
-            channel.calls.remove(self)
-            self.answered(CallError(code, f"{self.method.name}: {text}"), None)
+            self.give_up(code, text)
+
+    def give_up(self, code: str, text: str, kind: type[CallError] = CallError) -> None:
+        self.channel.calls.remove(self)
+        self.answered(kind(code, f"{self.method.name}: {text}"), None)
 
     def cancel(self) -> None:
         self.channel.calls.discard(self)
@@ -86,7 +113,7 @@ class Call:
 class Channel:
     def __init__(self, settings: Settings) -> None:
         self.settings, self.peers, self.loop = settings, Peers(settings), asyncio.get_running_loop()
-        self.make_link: Callable[[Peers, int], Link] = HTTP2Link
+        self.make_link: Callable[[Peers, int, float], Link] = HTTP2Link
         if settings.transport == "grpcio":
             from .grpcio import GrpcioLink
 
@@ -97,6 +124,9 @@ class Channel:
         self.tasks: set[asyncio.Task[Any]] = set()
         self.renewal: asyncio.Task[None] | None = None
         self.turn = self.unavailable_count = 0
+        # The changes of the node since the last answer. The links connect at `connect_at`, and the next node's at `change_at`.
+        self.change_count = 0
+        self.connect_at = self.change_at = 0.0
         self.is_closed = False
         self.random = random.Random()
         # A link must not keep the variables of whichever caller has opened it.
@@ -151,14 +181,16 @@ class Channel:
             self.change_node()
         if len(self.links) >= LINK_COUNT_MAX:
             return None
-        self.links.append(self.context.copy().run(self.make_link, self.peers, self.turn))
+        delay = max(0, self.connect_at - self.loop.time())
+        self.links.append(self.context.copy().run(self.make_link, self.peers, self.turn, delay))
         return self.links[-1]
 
     def distrust(self, link: Link) -> None:
         if link in self.links:
             self.unavailable_count += 1
             # While a shard is down every node says so, and the former links still have their polls.
-            if not link.is_open or self.unavailable_count >= UNAVAILABLE_COUNT_MAX and len(self.former_links) < LINK_COUNT_MAX:
+            may_leave = self.loop.time() >= self.change_at and len(self.former_links) < LINK_COUNT_MAX
+            if not link.is_open or self.unavailable_count >= UNAVAILABLE_COUNT_MAX and may_leave:
                 self.change_node()
 
     def change_node(self) -> None:
@@ -168,33 +200,56 @@ class Channel:
         self.former_links.update(self.links)
         self.links, self.unavailable_count = [], 0
         self.turn += 1
+        # Each node gets its first try at once, and its later ones as often as if it were alone.
+        rounds = min(self.change_count // self.peers.node_count(), 16)
+        backoff = min(BACKOFF_SECONDS_MIN * 1.6**rounds, BACKOFF_SECONDS_MAX) / self.peers.node_count()
+        self.connect_at = max(self.loop.time(), self.change_at if rounds else 0)
+        self.change_at = self.connect_at + backoff * self.random.uniform(0.8, 1.2)
+        self.change_count += 1
 
-    def send(self, method: Method, data: bytes, answered: Answered, timeout: float = 10, patience: float | None = None) -> Call:
+    def send(
+        self,
+        method: Method[Any, Response],
+        data: bytes,
+        answered: Answered[Response],
+        timeout: float = 10,
+        patience: float | None = None,
+    ) -> Call:
         """`timeout` is for one attempt. `patience` is for all that follow a failure. The caller applies the codec."""
         call = Call(self, method, data, answered, timeout, self.settings.timeout if patience is None else patience)
         self.refuse(call) if self.is_closed else self.calls.add(call)
         call.attempt()
         return call
 
-    async def exchange(self, method: Method, request: Message, timeout: float = 10, patience: float | None = None) -> Message:
-        def answered(error: CallError | None, answer: Message) -> None:
+    async def exchange(
+        self,
+        method: Method[Request, Response],
+        request: Request,
+        timeout: float = 10,
+        patience: float | None = None,
+        is_wait: bool = False,
+    ) -> Response:
+        """A wait that was held ends as `DEADLINE_EXCEEDED`, whoever has ended it."""
+
+        def answered(error: CallError | None, answer: Response) -> None:
             if not future.done():
                 future.set_exception(error) if error else future.set_result(answer)
 
-        future = self.loop.create_future()
+        future: asyncio.Future[Response] = self.loop.create_future()
         call = self.send(method, request.SerializeToString(), answered, timeout, patience)
+        call.is_wait = is_wait
         try:
             return await future
         except asyncio.CancelledError:
             call.cancel()
             raise
 
-    async def encode(self, message: Message) -> Message:
+    async def encode(self, message: M) -> M:
         if self.settings.codec:
             await convert(message, self.settings.codec.encode)
         return message
 
-    async def decode(self, message: Message) -> Message:
+    async def decode(self, message: M) -> M:
         if self.settings.codec:
             await convert(message, self.settings.codec.decode)
         return message

@@ -1,136 +1,94 @@
-"""Unary gRPC over HTTP/2 (RFC 9113). The calls of one iteration of the event loop share their writes.
+"""Unary gRPC in the frames of HTTP/2 (RFC 9113). The calls of one iteration of the event loop share their writes.
 
-Neither side uses HPACK's dynamic table, so header blocks are encoded and decoded only once.
+Usually neither side uses HPACK's dynamic table, so header blocks are encoded and decoded only once.
 """
 
 import asyncio
 import struct
-from typing import Any, cast
 from urllib.parse import unquote_to_bytes
 
 import hpack
 
-from .._errors import UsageError
-from .link import ANSWER_BYTE_COUNT_MAX, CODES, RARE_PING_SECONDS, Done, Peers, authority
+from .._errors import log
+from .connection import PREFIX, STREAM_ID_MAX, TICK_SECONDS, Connection, Stream
+from .link import ANSWER_BYTE_COUNT_MAX, USER_AGENT, Done, Peers
+from .statuses import GRPC_CODES, HTTP_CODES, RESET_CODES
 
 DATA, HEADERS, RESET, SETTINGS, PUSH, PING, GOAWAY, WINDOW, CONTINUATION = 0, 1, 3, 4, 5, 6, 7, 8, 9
 END_STREAM, ACK, END_HEADERS, PADDED, PRIORITY = 1, 1, 4, 8, 32
 TABLE_SIZE, ENABLE_PUSH, STREAM_COUNT, WINDOW_SIZE = 1, 2, 3, 4
-CANCEL = 8
+NO_ERROR, PROTOCOL_ERROR, FLOW_CONTROL_ERROR, CANCEL = 0, 1, 3, 8
 FRAME_BYTE_COUNT_MAX = 16_384
-STREAM_ID_MAX = 2**31 - 1
 # The headers or trailers of one answer.
 HEADER_BYTE_COUNT_MAX = 1 << 20
-# A server that has not answered a ping within this time is left.
-PONG_SECONDS_MAX = 1.5
 # What waits for a server that does not read.
 UNREAD_BYTE_COUNT_MAX = 256 << 20
 # So many frames leave at once, so that the server works on them while this process makes the next.
 _BATCH_FRAME_COUNT = 64
-_TICK_SECONDS = 0.25
-_WINDOW_BYTE_COUNT = 1 << 30
+_WINDOW_BYTE_COUNT, _WINDOW_BYTE_COUNT_MAX = 1 << 30, 2**31 - 1
 _CACHED_BLOCK_COUNT = 100
-# gRPC, "HTTP to gRPC Status Code Mapping".
-_HTTP_CODES = {b"400": "INTERNAL", b"401": "UNAUTHENTICATED", b"403": "PERMISSION_DENIED", b"404": "UNIMPLEMENTED"}
-_HTTP_CODES |= dict.fromkeys((b"429", b"502", b"503", b"504"), "UNAVAILABLE")
-_CODES = {b"%d" % number: code for number, code in enumerate(CODES)}
-_HEAD, _PREFIX, _WORD = struct.Struct(">IBI"), struct.Struct(">BI"), struct.Struct(">I")
+# A longer token gets Huffman's code, because proxies limit a header's encoded size. Plain text is faster to read.
+_PLAIN_BYTE_COUNT_MAX = 1 << 10
+_HEAD, _WORD = struct.Struct(">IBI"), struct.Struct(">I")
+_Ending = tuple[Done, str, bytes]
 
 
-def frame(kind: int, flags: int, stream: int, data: bytes = b"") -> bytes:
+def frame(kind: int, flags: int, stream: int, data: bytes | memoryview = b"") -> bytes:
     return _HEAD.pack(len(data) << 8 | kind, flags, stream) + data
 
 
-class _Call:
-    __slots__ = ("byte_count", "deadline", "done", "id", "pieces", "rest", "used")
-
-    def __init__(self, stream: int, request: bytes, deadline: float, done: Done) -> None:
-        self.id, self.deadline, self.done = stream, deadline, done
-        self.rest: bytes | memoryview = _PREFIX.pack(0, len(request)) + request
-        # `used` is the part of the stream's window that the server has not given back.
-        self.used = self.byte_count = 0
-        self.pieces: list[bytes] = []
-
-
-class HTTP2Link(asyncio.Protocol):
-    def __init__(self, peers: Peers, turn: int) -> None:
-        self.peers, self.loop, self.authority = peers, asyncio.get_running_loop(), authority(*peers.name(turn))
-        self.is_open, self.is_closed = True, False
-        self.transport: asyncio.Transport | None = None
-        self.calls: dict[int, _Call] = {}
-        self.blocked: dict[int, _Call] = {}
-        self.heads: dict[tuple[str, float, str], bytes] = {}
+class HTTP2Link(Connection):
+    def __init__(self, peers: Peers, turn: int, delay: float) -> None:
+        super().__init__(peers, turn, delay)
+        self.streams: dict[int, Stream] = {}
+        self.heads: dict[tuple[str, float | None, str], bytes] = {}
         self.blocks: dict[bytes, dict[bytes, bytes]] = {}
         self.decoder = hpack.Decoder(HEADER_BYTE_COUNT_MAX)
         # The stream, flags and bytes of a header block that is being continued.
         self.partial: tuple[int, int, bytes] | None = None
-        self.input = b""
-        self.next_id, self.window, self.stream_window, self.received = 1, 65_535, 65_535, 0
-        # Time is counted in ticks, because a blocked event loop says nothing about the server.
-        self.age = self.heard = 0.0
-        # The server's first frame has the time of a ping's answer, and a second more.
-        self.pinged: float | None = 1
+        self.input, self.received, self.is_acknowledged = b"", 0, False
+        # The code of our GOAWAY, and what that of the peer has said.
+        self.error_code, self.farewell = NO_ERROR, ""
         settings = struct.pack(">HIHIHI", TABLE_SIZE, 0, ENABLE_PUSH, 0, WINDOW_SIZE, _WINDOW_BYTE_COUNT)
         self.output = [b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", frame(SETTINGS, 0, 0, settings)]
         self.output.append(frame(WINDOW, 0, 0, _WORD.pack(_WINDOW_BYTE_COUNT)))
-        self.is_resolving = True
-        self.opening = self.loop.create_task(self.open(turn))
-        self.timer = self.loop.call_later(_TICK_SECONDS, self.tick)
-
-    async def open(self, turn: int) -> None:
-        settings, (name, port) = self.peers.settings, self.peers.name(turn)
-        try:
-            tls = await asyncio.to_thread(settings.tls_context) if settings.uses_tls else None
-            host = await self.peers.resolve(turn)
-            self.is_resolving, self.pinged = False, self.age + 1
-            await self.loop.create_connection(
-                lambda: self, host, port, ssl=tls, server_hostname=(settings.server_name or name) if tls else None
-            )
-        except (OSError, ValueError, UsageError) as error:
-            self.close(str(error) or "the handshake has failed; check the TLS settings")
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self.transport = cast(asyncio.Transport, transport)
-        self.transport.abort() if self.is_closed else self.flush()
+        super().connection_made(transport)
+        self.flush()
 
     def connection_lost(self, error: Exception | None) -> None:
-        self.close(f"the connection is lost{f' ({error})' if error else ''}{'' if self.blocks else '; check the TLS settings'}")
-
-    def close(self, reason: str = "the connection is closed") -> None:
-        self.is_open, self.is_closed = False, True
-        self.timer.cancel()
-        self.opening.cancel()
-        if self.transport:
-            self.transport.abort()
-        for call in list(self.calls.values()):
-            self.fail(call, "UNAVAILABLE", reason)
-
-    def tick(self) -> None:
-        self.timer = self.loop.call_later(_TICK_SECONDS, self.tick)
-        self.age += _TICK_SECONDS
-        if not self.calls:
-            return None if self.is_open else self.close()
-        if self.pinged is None:
-            if self.age - self.heard >= self.peers.ping_seconds:
-                self.pinged = self.age
-                self.write(frame(PING, 0, 0, bytes(8)))
-        elif self.age - self.pinged >= PONG_SECONDS_MAX and not self.is_resolving:
-            return self.close("it does not answer")
-        for call in [call for call in self.calls.values() if call.deadline < self.age]:
-            self.fail(call, "DEADLINE_EXCEEDED", "no answer before the deadline")
+        advice = "" if self.is_greeted else "; check the TLS settings"
+        self.close(f"the connection is lost{f' ({error})' if error else ''}{self.farewell}{advice}")
 
     # Requests
 
-    def has_room(self) -> bool:
-        return self.is_open and len(self.calls) < self.peers.stream_count_max
+    def send(self, call: Stream, byte_count: int) -> int:
+        size = min(len(call.rest), byte_count, FRAME_BYTE_COUNT_MAX, self.window, self.stream_window - call.used)
+        if size <= 0:
+            return 0
+        if not call.id:
+            self.begin(call)
+        self.window -= size
+        call.used += size
+        call.deadline = self.age + call.timeout + TICK_SECONDS
+        if size == len(call.rest):
+            self.write(frame(DATA, END_STREAM, call.id, call.rest))
+            call.rest = b""
+        else:
+            self.write(frame(DATA, 0, call.id, call.rest[:size]))
+            call.rest = memoryview(call.rest)[size:]
+        if len(self.output) >= _BATCH_FRAME_COUNT:
+            self.flush()
+        return size
 
-    def call(self, path: str, request: bytes, timeout: float, done: Done) -> object:
-        stream = self.next_id
+    def begin(self, call: Stream) -> None:
+        call.id = stream = self.next_id
+        self.streams[stream] = call
         self.next_id += 2
-        if self.next_id > STREAM_ID_MAX:
-            self.is_open = False
-        call = self.calls[stream] = _Call(stream, request, self.age + timeout + _TICK_SECONDS, done)
-        head = self.heads.get((path, timeout, self.peers.token)) or self.encode_head(path, timeout)
+        # The server's deadline would count the time of the upload.
+        timeout = call.timeout if len(call.rest) <= FRAME_BYTE_COUNT_MAX else None
+        head = self.heads.get((call.path, timeout, self.peers.token)) or self.encode_head(call.path, timeout)
         if stream == 1:
             # A table of size 0 fits whatever size the server allows (RFC 7541 §4.2).
             head = b"\x20" + head
@@ -139,47 +97,36 @@ class HTTP2Link(asyncio.Protocol):
             self.write(frame(kind, 0, stream, head[:FRAME_BYTE_COUNT_MAX]))
             kind, head = CONTINUATION, head[FRAME_BYTE_COUNT_MAX:]
         self.write(frame(kind, END_HEADERS, stream, head))
-        self.send(call)
-        if len(self.output) >= _BATCH_FRAME_COUNT:
-            self.flush()
-        return call
 
-    def encode_head(self, path: str, timeout: float) -> bytes:
+    def encode_head(self, path: str, timeout: float | None) -> bytes:
+        token = self.peers.token
         fields = {
             ":method": "POST", ":scheme": "https" if self.peers.settings.uses_tls else "http", ":path": path,
-            ":authority": self.authority, "content-type": "application/grpc", "te": "trailers",
-            "grpc-timeout": f"{min(round(timeout * 1000), 99_999_999)}m", "supported-features": "follows-next-run-id",
+            ":authority": self.authority, "grpc-timeout": f"{min(round(timeout * 1000), 99_999_999)}m" if timeout else "",
+            "content-type": "application/grpc", "te": "trailers", "user-agent": USER_AGENT,
+            "supported-features": "follows-next-run-id", "authorization": token and f"Bearer {token}",
         }  # fmt: skip
-        if self.peers.token:
-            fields["authorization"] = f"Bearer {self.peers.token}"
         if len(self.heads) >= _CACHED_BLOCK_COUNT:
             self.heads.clear()
-        head = hpack.Encoder().encode(
-            [hpack.NeverIndexedHeaderTuple(name.encode(), text.encode()) for name, text in fields.items()], False
-        )
-        self.heads[path, timeout, self.peers.token] = head
+        lines = [hpack.NeverIndexedHeaderTuple(name.encode(), text.encode()) for name, text in fields.items() if text]
+        head = self.heads[path, timeout, token] = hpack.Encoder().encode(lines, len(token) > _PLAIN_BYTE_COUNT_MAX)
         return head
 
-    def send(self, call: _Call) -> None:
-        while (size := min(len(call.rest), FRAME_BYTE_COUNT_MAX, self.window, self.stream_window - call.used)) > 0:
-            self.window -= size
-            call.used += size
-            if size == len(call.rest):
-                self.write(frame(DATA, END_STREAM, call.id, bytes(call.rest)))
-                call.rest = b""
-                return
-            self.write(frame(DATA, 0, call.id, bytes(call.rest[:size])))
-            call.rest = memoryview(call.rest)[size:]
-        self.blocked[call.id] = call
-
-    def cancel(self, call: Any) -> None:
-        if self.calls.pop(call.id, None):
-            self.blocked.pop(call.id, None)
+    def reset(self, call: Stream) -> None:
+        if self.streams.pop(call.id, None):
             self.write(frame(RESET, 0, call.id, _WORD.pack(CANCEL)))
 
-    def fail(self, call: _Call, code: str, reason: str) -> None:
-        self.cancel(call)
-        self.loop.call_soon(call.done, code, f"{self.authority}: {reason}".encode())
+    def ping(self) -> None:
+        self.write(frame(PING, 0, 0, bytes(8)))
+
+    def ask_for_receipt(self) -> None:
+        # Every peer acknowledges settings in order (RFC 9113 §6.5.3). gRPC's servers would punish so many pings.
+        self.write(frame(SETTINGS, 0, 0))
+
+    def say_goodbye(self) -> None:
+        # RFC 9113 §6.8. The peer has begun no stream, so the last one is 0.
+        self.output = [frame(GOAWAY, 0, 0, bytes(4) + _WORD.pack(self.error_code))]
+        self.flush()
 
     def write(self, data: bytes) -> None:
         if not self.output:
@@ -189,7 +136,8 @@ class HTTP2Link(asyncio.Protocol):
     def flush(self) -> None:
         if self.output and self.transport and not self.transport.is_closing():
             if self.transport.get_write_buffer_size() > UNREAD_BYTE_COUNT_MAX:
-                return self.close("it does not read")
+                self.loop.call_soon(self.close, "it does not read")
+                return
             self.transport.write(b"".join(self.output))
             self.output = []
 
@@ -198,7 +146,7 @@ class HTTP2Link(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         self.heard, self.pinged = self.age, None
         data, start = self.input + data, 0
-        ended: list[tuple[Done, str, bytes]] = []
+        ended: list[_Ending] = []
         try:
             while len(data) - start >= _HEAD.size and not self.is_closed:
                 word, flags, stream = _HEAD.unpack_from(data, start)
@@ -210,14 +158,20 @@ class HTTP2Link(asyncio.Protocol):
                     ended.append(answer)
                 start = end
         except (ValueError, struct.error, hpack.HPACKError) as error:
+            self.error_code = self.error_code or PROTOCOL_ERROR
             self.close(f"it does not speak HTTP/2 ({error}); check the port and the TLS settings")
         self.input = data[start:]
-        for stream in list(self.blocked):
-            self.send(self.blocked.pop(stream))
+        if self.urgent or self.uploads:
+            self.pump()
         for done, code, content in ended:
-            done(code, content)
+            try:
+                done(code, content)
+            except (KeyboardInterrupt, SystemExit):
+                raise
+            except BaseException:  # noqa: BLE001
+                log.exception("cannot handle an answer of %s. Other calls continue; please report this", self.address)
 
-    def take(self, kind: int, flags: int, stream: int, body: bytes) -> tuple[Done, str, bytes] | None:
+    def take(self, kind: int, flags: int, stream: int, body: bytes) -> _Ending | None:
         if self.partial:
             if kind != CONTINUATION or stream != self.partial[0] or len(self.partial[2]) > HEADER_BYTE_COUNT_MAX:
                 raise ValueError("a header block is broken or too long")
@@ -236,14 +190,18 @@ class HTTP2Link(asyncio.Protocol):
             body = body[1 : len(body) - body[0]]
         if kind == HEADERS:
             return self.take_headers(stream, flags, body[5:] if flags & PRIORITY else body)
-        if call := self.calls.get(stream):
+        if call := self.streams.get(stream):
             call.pieces.append(body)
             call.byte_count += _HEAD.size + len(body)
-            if flags & END_STREAM or call.byte_count > ANSWER_BYTE_COUNT_MAX:
-                self.fail(call, "INTERNAL", "the answer is too long, or ends without a status")
+            if call.byte_count > ANSWER_BYTE_COUNT_MAX:
+                self.fail(call, "INTERNAL", "the answer is too long")
+            elif flags & END_STREAM:
+                return self.finish(call, True)
+            elif body:
+                call.deadline = self.age + call.timeout + TICK_SECONDS
         return None
 
-    def take_headers(self, stream: int, flags: int, block: bytes) -> tuple[Done, str, bytes] | None:
+    def take_headers(self, stream: int, flags: int, block: bytes) -> _Ending | None:
         self.partial = None if flags & END_HEADERS else (stream, flags, block)
         if self.partial:
             return None
@@ -253,46 +211,86 @@ class HTTP2Link(asyncio.Protocol):
                 self.blocks.clear()
             elif len(block) < 1_000:
                 self.blocks[block] = fields
-        if not (call := self.calls.get(stream)):
+        if not (call := self.streams.get(stream)):
             return None
-        if (status := fields.get(b"grpc-status")) is None or not flags & END_STREAM:
-            if (http := fields.get(b":status", b"200")) > b"200" or flags & END_STREAM:
-                self.fail(
-                    call, _HTTP_CODES.get(http, "UNKNOWN"), f"it answers HTTP {http.decode('latin-1')} without a status of gRPC"
-                )
-            return None
-        self.cancel(call) if call.rest else self.calls.pop(stream)
+        call.fields = fields
+        if flags & END_STREAM or fields.get(b"grpc-status", b"0") != b"0" or fields.get(b":status", b"200") > b"200":
+            return self.finish(call, bool(flags & END_STREAM))
+        return None
+
+    def finish(self, call: Stream, has_ended: bool) -> _Ending:
+        if call.rest or not has_ended:
+            self.cancel(call)
+        else:
+            del self.calls[call], self.streams[call.id]
+        # The status of HTTP counts only without one of gRPC, wherever a proxy has put that.
+        if (status := call.fields.get(b"grpc-status")) is None:
+            http = call.fields.get(b":status", b"200")
+            if http == b"200" and call.pieces and call.fields.get(b"content-type", b"").startswith(b"application/grpc"):
+                return call.done, "INTERNAL", b"the answer is cut off before its status"
+            text = b"%s: it answers HTTP %s without a status of gRPC" % (self.address.encode(), http)
+            return call.done, HTTP_CODES.get(http, "UNKNOWN"), text
         if status != b"0":
-            return call.done, _CODES.get(status, "UNKNOWN"), unquote_to_bytes(fields.get(b"grpc-message", b""))
+            return call.done, GRPC_CODES.get(status, "UNKNOWN"), unquote_to_bytes(call.fields.get(b"grpc-message", b""))
         data = b"".join(call.pieces)
-        if len(data) < _PREFIX.size or _PREFIX.unpack_from(data) != (0, len(data) - _PREFIX.size):
+        if len(data) < PREFIX.size or PREFIX.unpack_from(data) != (0, len(data) - PREFIX.size):
             return call.done, "INTERNAL", b"the answer is not one whole, uncompressed message"
-        return call.done, "OK", data[_PREFIX.size :]
+        return call.done, "OK", data[PREFIX.size :]
 
     def take_control(self, kind: int, flags: int, stream: int, body: bytes) -> None:
-        call = self.calls.get(stream)
-        if kind == WINDOW and not stream:
-            self.window += _WORD.unpack(body)[0] & STREAM_ID_MAX
-        elif kind == WINDOW and call:
-            call.used -= _WORD.unpack(body)[0] & STREAM_ID_MAX
+        call = self.streams.get(stream)
+        if kind == WINDOW and (call or not stream):
+            self.take_window(call, _WORD.unpack(body)[0] & _WINDOW_BYTE_COUNT_MAX)
         elif kind == RESET and call:
-            reason = f"it has reset the stream with the code {_WORD.unpack(body)[0]}"
+            (code,) = _WORD.unpack(body)
             # No reset answers a reset (RFC 9113 §5.4.2).
-            del self.calls[stream]
-            self.blocked.pop(stream, None)
-            self.fail(call, "UNAVAILABLE", reason)
-        elif kind == SETTINGS and not flags & ACK:
-            given = dict(struct.iter_unpack(">HI", body))
-            self.stream_window = given.get(WINDOW_SIZE, self.stream_window)
-            self.peers.stream_count_max = max(1, given.get(STREAM_COUNT, self.peers.stream_count_max))
-            self.write(frame(SETTINGS, ACK, 0))
+            del self.streams[stream]
+            # A server cancels a call at its deadline, which the ticks know only roughly.
+            is_late = code == CANCEL and self.age + 3 * TICK_SECONDS >= call.deadline
+            status = "DEADLINE_EXCEEDED" if is_late else RESET_CODES.get(code, "INTERNAL")
+            self.fail(call, status, f"it has reset the stream with the code {code}")
+        elif kind == SETTINGS and flags & ACK:
+            if self.is_acknowledged and self.uplink.due:
+                self.take_receipt()
+            self.is_acknowledged = True
+        elif kind == SETTINGS:
+            self.take_settings(dict(struct.iter_unpack(">HI", body)))
         elif kind == PING and not flags & ACK:
             self.write(frame(PING, ACK, 0, body))
         elif kind == GOAWAY:
-            self.is_open, last = False, _WORD.unpack_from(body)[0] & STREAM_ID_MAX
-            if body[8:] == b"too_many_pings":
-                self.peers.ping_seconds = max(RARE_PING_SECONDS, 2 * self.peers.ping_seconds)
-            for unseen in [one for one in self.calls.values() if one.id > last]:
-                self.fail(unseen, "UNAVAILABLE", "it takes no further calls")
+            self.take_goaway(body)
         elif kind in (PUSH, CONTINUATION):
             raise ValueError("a frame is out of place")
+
+    def take_window(self, call: Stream | None, increment: int) -> None:
+        # RFC 9113 §6.9. The error of a stream may end its connection, too (§5.4).
+        if not increment:
+            raise ValueError("a window grows by 0")
+        if call:
+            call.used -= increment
+        else:
+            self.window += increment
+        self.check_window(self.stream_window - call.used if call else self.window)
+
+    def check_window(self, byte_count: int) -> None:
+        if byte_count > _WINDOW_BYTE_COUNT_MAX:
+            self.error_code = FLOW_CONTROL_ERROR
+            raise ValueError("a window overflows")
+
+    def take_settings(self, given: dict[int, int]) -> None:
+        self.stream_window = given.get(WINDOW_SIZE, self.stream_window)
+        # The windows of open streams change by as much (RFC 9113 §6.9.2).
+        self.check_window(self.stream_window - min([0, *(call.used for call in self.streams.values())]))
+        self.peers.stream_count_max = max(1, given.get(STREAM_COUNT, self.peers.stream_count_max))
+        self.write(frame(SETTINGS, ACK, 0))
+        if not self.is_greeted:
+            self.take_greeting()
+
+    def take_goaway(self, body: bytes) -> None:
+        last, code = struct.unpack_from(">II", body)
+        self.is_open = False
+        self.farewell = f" (GOAWAY with the code {code} and the text {body[8:208].decode(errors='replace')!r})"
+        if body[8:] == b"too_many_pings":
+            self.peers.slow_pings()
+        for unseen in [call for call in self.calls if not 0 < call.id <= last & STREAM_ID_MAX]:
+            self.turn_away(unseen, f"it takes no further calls{self.farewell}")

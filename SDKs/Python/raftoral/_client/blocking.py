@@ -5,22 +5,27 @@ import contextlib
 import os
 import threading
 from collections.abc import Awaitable, Callable, Iterator
-from typing import TYPE_CHECKING, Any, Generic, ParamSpec, Self, TypeVar
+from typing import Any, Generic, ParamSpec, Protocol, Self, TypeVar
 
 from .._replay.loop import IO_REMEDY, RunLoop
 from .._wire.messages import Duration, seconds
 from .client import Client
+from .functions import Target
 from .handle import Handle, Status
-from .starts import start
+from .starts import pack_input, start
 from .streams import Chunk
-
-if TYPE_CHECKING:
-    from .._app import Function
 
 P = ParamSpec("P")
 R = TypeVar("R")
+R_co = TypeVar("R_co", covariant=True)
 T = TypeVar("T")
 Connector = Callable[[], contextlib.AbstractAsyncContextManager[Client]]
+
+
+class Startable(Target, Protocol[P, R_co]):
+    """A `Function`, with the types of its parameters and its result."""
+
+    async def start(self, /, *args: P.args, **kwargs: P.kwargs) -> Handle[R_co]: ...
 
 
 class _Thread:
@@ -81,13 +86,13 @@ class BlockingClient:
                 self._threads[os.getpid()] = _Thread(self._connect)
             return self._threads[os.getpid()]
 
-    def start(self, function: "Function[P, R]", /, *args: P.args, **kwargs: P.kwargs) -> "BlockingHandle[R]":
+    def start(self, function: Startable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> "BlockingHandle[R]":
         """As `Function.start`."""
         thread = self._thread
-        started = thread.run(start(thread.client, function, function._parameters.pack(args, kwargs)))
+        started = thread.run(start(thread.client, function, pack_input(function, args, kwargs)))
         return BlockingHandle(self, function, started.id, started._run_id)
 
-    def handle(self, function: "Function[..., R]", id: str) -> "BlockingHandle[R]":
+    def handle(self, function: Startable[..., R], id: str) -> "BlockingHandle[R]":
         return BlockingHandle(self, function, id, "")
 
     def close(self) -> None:
@@ -104,7 +109,7 @@ class BlockingClient:
 class BlockingHandle(Generic[R]):
     """The methods of `Handle`, without `await`."""
 
-    def __init__(self, client: BlockingClient, function: "Function[..., R]", id: str, run_id: str) -> None:
+    def __init__(self, client: BlockingClient, function: Startable[..., R], id: str, run_id: str) -> None:
         self.id, self._client, self._function, self._run_id = id, client, function, run_id
 
     @property

@@ -4,18 +4,18 @@ import asyncio
 import os
 import socket
 from collections.abc import AsyncIterator
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
+
+from google.protobuf.message import Message
 
 from .._errors import CallError, UsageError
 from .._replay.loop import RunLoop
+from .._wire import schema as pb
 from .._wire import values
 from .._wire.channel import Channel
 from .._wire.link import RARE_PING_SECONDS
-from .._wire.messages import Message, method
+from .._wire.pool import Method, Request, Response
 from .._wire.settings import Settings
-
-if TYPE_CHECKING:
-    from .._worker.worker import Worker
 
 # The deadline of a call that waits for a run. Proxies often end silent calls after a minute.
 WAIT_SECONDS = 45
@@ -25,36 +25,58 @@ CONNECT_SECONDS = 15
 _CATCH_UP_SECONDS = 3
 _PAUSING = "on_max_attempts='pause'", "pause steps", "choose 'fail'"
 _BINDING = "the option undo", "let a compensation wait for its step", "call the saga's undo(...) before the step"
-_LIMITS = method("GetWorkerLimits")
+# A client that has got no limits asks again after this time, because a proxy may have answered in the server's place.
+RELEARN_SECONDS = 30
+
+
+class _Runs(Protocol):
+    def take_start(self, task: pb.PollWorkflowTaskQueueResponse, sent: float, /) -> asyncio.Future[pb.Payloads | None]: ...
+
+
+class LocalWorker(Protocol):
+    """The worker on the same connection, which can take a run's first task from the answer to its start."""
+
+    @property
+    def runs(self) -> _Runs: ...
+    def takes_start(self, function: Any, /) -> bool: ...
 
 
 class Client:
     def __init__(self, settings: Settings) -> None:
         self.settings, self.channel, self.process_id = settings, Channel(settings), os.getpid()
         self.identity = f"{os.getpid()}@{socket.gethostname()}"
-        self.worker: Worker | None = None
+        self.worker: LocalWorker | None = None
         # Temporal's server does not tell its limits, so these are its defaults.
-        self.limits = _LIMITS.response(history_events=51_200, history_bytes=50 << 20, payload_bytes=2 << 20)
+        self.limits = pb.GetWorkerLimitsResponse(history_events=51_200, history_bytes=50 << 20, payload_bytes=2 << 20)
         self.is_raftoral = False
+        self.relearn_at = float("inf")
 
     async def open(self) -> None:
         await self.channel.open()
         patience = min(CONNECT_SECONDS, self.settings.timeout)
-        await self.channel.exchange(method("GetSystemInfo"), method("GetSystemInfo").request(), patience=patience)
+        await self.channel.exchange(pb.GetSystemInfo, pb.GetSystemInfoRequest(), patience=patience)
         if (error := await self.learn_limits()) and error.code in ("NOT_FOUND", "UNAUTHENTICATED"):
             raise error
 
     async def learn_limits(self, patience: float = 0) -> CallError | None:
+        request = pb.GetWorkerLimitsRequest(namespace=self.settings.namespace)
         try:
-            self.limits = await self.channel.exchange(_LIMITS, _LIMITS.request(namespace=self.settings.namespace), 3, patience)
+            self.limits = await self.channel.exchange(pb.GetWorkerLimits, request, 3, patience)
         except CallError as error:
-            if error.code == "UNIMPLEMENTED" and self.channel.peers.ping_seconds < RARE_PING_SECONDS:
+            self.relearn_at = self.channel.loop.time() + RELEARN_SECONDS
+            if error.code == "UNIMPLEMENTED" and not self.is_raftoral:
                 # Temporal's server closes a connection that pings every second.
-                self.channel.peers.ping_seconds = RARE_PING_SECONDS
-                self.channel.change_node()
+                self.ping_every(RARE_PING_SECONDS)
             return error
         self.is_raftoral = True
+        self.ping_every(0)
         return None
+
+    def ping_every(self, seconds: float) -> None:
+        peers = self.channel.peers
+        if (seconds := max(seconds, peers.ping_seconds_min)) != peers.ping_seconds:
+            peers.ping_seconds = seconds
+            self.channel.change_node()
 
     async def require_pauses(self, chooser: str, patience: float, is_bound: bool = False) -> None:
         """Only a fresh answer shows that the server cannot pause. Without one, it raises the error of the call."""
@@ -84,26 +106,44 @@ class Client:
         if not self.settings.codec:
             values.check_size(message, what, self.limits.payload_bytes)
 
-    async def ask(self, name: str, waits: bool = False, /, **fields: Any) -> Message:
-        """One call through the codec."""
-        self.check_caller()
-        request = await self.channel.encode(method(name).request(namespace=self.settings.namespace, **fields))
-        return await self.channel.decode(await self.channel.exchange(method(name), request, WAIT_SECONDS if waits else 15))
+    async def ask(self, name: str, /, **fields: Any) -> Any:
+        return await self.call(getattr(pb, name), getattr(pb, name).request(**fields))
 
-    async def wait(self, name: str, /, **fields: Any) -> Message:
-        """A call that the server holds until something happens."""
+    async def call(self, method: Method[Request, Response], request: Request, is_wait: bool = False) -> Response:
+        """One call in the client's namespace, through the codec. It leaves `request` as it is."""
+        self.check_caller()
+        if not self.is_raftoral and self.channel.loop.time() >= self.relearn_at:
+            self.relearn_at = float("inf")
+            self.channel.spawn(self.learn_limits())
+        names: dict[str, Any] = {"namespace": self.settings.namespace}
+        (whole := method.request(**names)).MergeFrom(request)
+        await self.channel.encode(whole)
+        return await self.channel.decode(await self.channel.exchange(method, whole, WAIT_SECONDS if is_wait else 15, None, is_wait))
+
+    async def describe(self, workflow_id: str, run_id: str = "") -> pb.DescribeWorkflowExecutionResponse:
+        execution = pb.WorkflowExecution(workflow_id=workflow_id, run_id=run_id)
+        return await self.call(pb.DescribeWorkflowExecution, pb.DescribeWorkflowExecutionRequest(execution=execution))
+
+    async def hold(self, method: Method[Request, Response], request: Request, execution: pb.WorkflowExecution) -> Response:
+        """A call that the server holds until something happens in the run."""
+        was_ended = False
         while True:
             try:
-                return await self.ask(name, True, **fields)
+                # A proxy ends a long wait as it reports a dead cluster. A call that does not wait tells them apart.
+                if was_ended:
+                    await self.describe(execution.workflow_id, execution.run_id)
+                return await self.call(method, request, is_wait=True)
             except CallError as error:
                 if error.code != "DEADLINE_EXCEEDED":
                     raise
+                was_ended = True
 
-    async def pages(self, execution: Message, token: bytes = b"", **fields: Any) -> AsyncIterator[Message]:
+    async def pages(self, execution: pb.WorkflowExecution, token: bytes = b"", **fields: Any) -> AsyncIterator[pb.History]:
         """The pages of a history."""
-        call = self.wait if fields.get("wait_new_event") else self.ask
+        method = pb.GetWorkflowExecutionHistory
         while True:
-            page = await call("GetWorkflowExecutionHistory", execution=execution, next_page_token=token, **fields)
+            request = pb.GetWorkflowExecutionHistoryRequest(execution=execution, next_page_token=token, **fields)
+            page = await (self.hold(method, request, execution) if request.wait_new_event else self.call(method, request))
             yield page.history
             if not (token := page.next_page_token):
                 return

@@ -3,142 +3,137 @@
 import asyncio
 import uuid
 from collections.abc import AsyncGenerator
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
+from typing import Any, Generic, Literal, TypeVar, cast
 
-from .._errors import RunFailed, UsageError
-from .._wire import values
+from .._errors import CallError, RunFailed, UsageError
+from .._wire import schema as pb
 from .._wire.failures import ending, error_of
-from .._wire.messages import Message, enum_value
 from .client import Client
-from .streams import Chunk, Reader
-
-if TYPE_CHECKING:
-    from .._app import Function
+from .functions import Target, check_owner, rules_of
+from .runs import last_event
+from .streams import Chunk, read_stream
 
 R_co = TypeVar("R_co", covariant=True)
 Status = Literal["running", "completed", "failed", "cancelled", "terminated", "timed out", "paused"]
 _STATUSES: dict[int, Status] = {2: "completed", 3: "failed", 4: "cancelled", 5: "terminated", 7: "timed out", 8: "paused"}
-_ENDINGS = {"canceled": "Cancelled", "terminated": "Terminated", "timed_out": "TimedOut"}
+_ENDINGS = {
+    pb.EVENT_TYPE_WORKFLOW_EXECUTION_CANCELED: "Cancelled",
+    pb.EVENT_TYPE_WORKFLOW_EXECUTION_TERMINATED: "Terminated",
+    pb.EVENT_TYPE_WORKFLOW_EXECUTION_TIMED_OUT: "TimedOut",
+}
 
 
 class Handle(Generic[R_co]):
     """The run with an id. It follows continue-as-new and resets. Its methods raise `CallError` if the cluster refuses."""
 
-    def __init__(self, function: "Function[..., R_co]", id: str, client: Client | None = None, run_id: str = "") -> None:
+    def __init__(self, function: Target, id: str, client: Client | None = None, run_id: str = "") -> None:
         self.id, self._function, self._own_client, self._run_id = id, function, client, run_id
+        self._rules = rules_of(function)
         # Gets the result if this process completes the run at once, and else None.
-        self._shortcut: asyncio.Future[Message] | None = None
+        self._shortcut: asyncio.Future[pb.Payloads | None] | None = None
 
     def __repr__(self) -> str:
         return f"<Handle of {self._function.name} {self.id!r}>"
 
     @property
     def _client(self) -> Client:
-        return (
-            self._own_client if self._own_client and not self._own_client.channel.is_closed else self._function._app._connected()
-        )
+        own = self._own_client
+        if own and not own.channel.is_closed:
+            return own
+        client = self._function._app._connected()
+        if own and own.settings.namespace != client.settings.namespace:
+            raise UsageError(f"the run {self.id!r} is in the namespace '{own.settings.namespace}': connect the app to that one")
+        return client
 
-    def _execution(self, run_id: str = "") -> dict[str, str]:
-        return {"workflow_id": self.id, "run_id": run_id}
+    def _names(self) -> dict[str, Any]:
+        return {"workflow_execution": {"workflow_id": self.id}, "identity": self._client.identity}
 
     async def result(self) -> R_co:
         """Waits for the end of the run, however long that takes. Raises `RunFailed`."""
         self._client.check_caller()
         shortcut, self._shortcut = self._shortcut, None
-        packed = await shortcut if shortcut else None
-        return cast(R_co, values.unpack(await self._stored_result() if packed is None else packed, self._function._result_hint))
+        if not shortcut or (packed := await shortcut) is None:
+            packed = await self._stored_result()
+        return cast(R_co, self._rules.unpack(packed, self._function._result_hint, f"the result of {self._function.name}"))
 
-    async def _stored_result(self) -> Message:
-        run_id, closing = self._run_id, enum_value("HISTORY_EVENT_FILTER_TYPE_CLOSE_EVENT")
-        while True:
-            pages = self._client.pages(self._execution(run_id), wait_new_event=True, history_event_filter_type=closing)
-            for event in [event async for page in pages for event in page.events]:
-                if following := await self._successor(event, run_id):
-                    run_id = following
-                    break
-                kind = (
-                    (name := event.WhichOneof("attributes")).removeprefix("workflow_execution_").removesuffix("_event_attributes")
-                )
-                end = getattr(event, name)
-                if kind == "completed":
-                    return end.result
-                failure = (
-                    end.failure
-                    if kind == "failed"
-                    else ending(_ENDINGS[kind], getattr(end, "reason", "") or f"the run has no result: {_ENDINGS[kind]}")
-                )
-                raise error_of(RunFailed, self.id, failure)
+    async def _stored_result(self) -> pb.Payloads:
+        run_id = self._run_id
+        if not run_id and self._rules.is_strict:
+            await check_owner(self._client, self._function, info := await self._info(), "take the handle from that function")
+            run_id = info.execution.run_id
+        last = await last_event(self._client, self.id, run_id)
+        if last.event_type == pb.EVENT_TYPE_WORKFLOW_EXECUTION_COMPLETED:
+            return last.workflow_execution_completed_event_attributes.result
+        failure = last.workflow_execution_failed_event_attributes.failure
+        if kind := _ENDINGS.get(last.event_type):
+            failure = ending(kind, last.workflow_execution_terminated_event_attributes.reason or f"the run has no result: {kind}")
+        raise error_of(RunFailed, self.id, failure, self._rules)
 
-    async def _successor(self, last: Message, run_id: str) -> str:
-        """The run that continues after this last event, by continue-as-new, a reset or a repair."""
-        name = last.WhichOneof("attributes")
-        if (following := getattr(getattr(last, name), "new_execution_run_id", "")) or "completed" in name:
-            return str(following)
-        described = await self._client.ask("DescribeWorkflowExecution", execution=self._execution(run_id))
-        # Without a run id the event may be of an earlier run, so the caller reads that of this one.
-        return str(
-            described.workflow_extended_info.reset_run_id if run_id else described.workflow_execution_info.execution.run_id
-        )
-
-    async def _info(self) -> Message:
-        return (await self._client.ask("DescribeWorkflowExecution", execution=self._execution())).workflow_execution_info
+    async def _info(self) -> pb.WorkflowExecutionInfo:
+        return (await self._client.describe(self.id)).workflow_execution_info
 
     async def status(self) -> Status:
         return _STATUSES.get((await self._info()).status, "running")
 
     async def signal(self, name: str, value: object = None) -> None:
         """Returns once the signal is stored. It waits in the run until `Context.receive` takes it."""
-        await self._change("SignalWorkflowExecution", signal_name=name, input=values.pack(value), request_id=str(uuid.uuid4()))
+        packed = self._rules.pack_all([value], f"the signal {name}")
+        request = pb.SignalWorkflowExecutionRequest(signal_name=name, input=packed, request_id=str(uuid.uuid4()), **self._names())
+        await self._client.call(pb.SignalWorkflowExecution, request)
 
     async def cancel(self) -> None:
         """Raises `CancelledError` in the function, which can then compensate."""
-        await self._change("RequestCancelWorkflowExecution", request_id=str(uuid.uuid4()))
+        # A call is repeated if its answer is lost (RFC 9113 §8.7). The first run's id keeps it from a later start of this id.
+        request = pb.RequestCancelWorkflowExecutionRequest(
+            first_execution_run_id=(await self._info()).first_run_id, request_id=str(uuid.uuid4()), **self._names()
+        )
+        try:
+            await self._client.call(pb.RequestCancelWorkflowExecution, request)
+        except CallError as error:
+            if error.code != "NOT_FOUND":
+                raise
 
     async def terminate(self, reason: str = "") -> None:
         """Ends the run at once, without compensation."""
-        await self._change("TerminateWorkflowExecution", reason=reason)
-
-    async def _change(self, name: str, /, **fields: object) -> None:
-        await self._client.ask(name, workflow_execution=self._execution(), identity=self._client.identity, **fields)
+        info = await self._info()
+        request = pb.TerminateWorkflowExecutionRequest(first_execution_run_id=info.first_run_id, reason=reason, **self._names())
+        try:
+            await self._client.call(pb.TerminateWorkflowExecution, request)
+        except CallError as error:
+            if error.code != "NOT_FOUND" or info.HasField("close_time"):
+                raise
+            # The call has no request id, so its repetition is refused after a first attempt that has succeeded.
+            last = await last_event(self._client, self.id, info.execution.run_id)
+            if last.event_type != pb.EVENT_TYPE_WORKFLOW_EXECUTION_TERMINATED:
+                raise
 
     async def query(self, name: str, *args: object, type: Any = Any) -> Any:
         """Asks the handler of `Context.on_query`, and reads its answer as `type`. It needs a worker."""
-        query = {"query_type": name, "query_args": values.pack(*args)}
-        return values.unpack(
-            (await self._client.ask("QueryWorkflow", execution=self._execution(), query=query)).query_result, type
-        )
+        query = pb.WorkflowQuery(query_type=name, query_args=self._rules.pack_all(args, f"the query {name}"))
+        answer = await self._client.call(pb.QueryWorkflow, pb.QueryWorkflowRequest(execution={"workflow_id": self.id}, query=query))
+        return self._rules.unpack(answer.query_result, type, f"the answer to the query {name}")
 
     async def update(self, name: str, *args: object, type: Any = Any, id: str | None = None) -> Any:
         """Runs the handler of `Context.on_update`, once for each `id`. Raises `RunFailed` if that rejects it or fails."""
-        client, policy = self._client, {"lifecycle_stage": enum_value("UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_COMPLETED")}
-        request = {
-            "meta": {"update_id": id or str(uuid.uuid4()), "identity": client.identity},
-            "input": {"name": name, "args": values.pack(*args)},
-        }
-        answer = None
+        client, execution = self._client, pb.WorkflowExecution(workflow_id=self.id)
+        policy = pb.WaitPolicy(lifecycle_stage=pb.UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_COMPLETED)
+        update = pb.Request(
+            meta={"update_id": id or str(uuid.uuid4()), "identity": client.identity},
+            input={"name": name, "args": self._rules.pack_all(args, f"the update {name}")},
+        )
+        request = pb.UpdateWorkflowExecutionRequest(workflow_execution=execution, request=update, wait_policy=policy)
+        answer: pb.UpdateWorkflowExecutionResponse | pb.PollWorkflowExecutionUpdateResponse | None = None
         while answer is None or not answer.HasField("outcome"):
-            if answer is None or answer.stage < enum_value("UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_ACCEPTED"):
-                answer = await client.wait(
-                    "UpdateWorkflowExecution", workflow_execution=self._execution(), request=request, wait_policy=policy
-                )
+            if answer is None or answer.stage < pb.UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_ACCEPTED:
+                answer = await client.hold(pb.UpdateWorkflowExecution, request, execution)
             else:
-                answer = await client.wait("PollWorkflowExecutionUpdate", update_ref=answer.update_ref, wait_policy=policy)
+                poll = pb.PollWorkflowExecutionUpdateRequest(update_ref=answer.update_ref, wait_policy=policy)
+                answer = await client.hold(pb.PollWorkflowExecutionUpdate, poll, execution)
         if answer.outcome.HasField("failure"):
-            raise error_of(RunFailed, f"the update {name}", answer.outcome.failure)
-        return values.unpack(answer.outcome.success, type)
+            raise error_of(RunFailed, f"the update {name}", answer.outcome.failure, self._rules)
+        return self._rules.unpack(answer.outcome.success, type, f"the answer to the update {name}")
 
     async def stream(self, *, after: str | None = None) -> AsyncGenerator[Chunk, None]:
         """Yields what the steps emit, until the run ends. `after` is the `cursor` of the last chunk that you have."""
-        try:
-            run_id, event_id, index = after.split(":") if after else (self._run_id, "0", "0")
-            reader = Reader((int(event_id), int(index)))
-        except ValueError:
-            raise UsageError(f"{after!r} is no cursor: give that of a chunk") from None
-        run_id = run_id or (await self._info()).execution.run_id
-        while run_id:
-            async for page in self._client.pages(self._execution(run_id), wait_new_event=True):
-                for event in page.events:
-                    for chunk in reader.read(run_id, event):
-                        yield chunk
-            run_id = await self._successor(event, run_id)
-            reader.begin_next_run(is_reset=not event.HasField("workflow_execution_continued_as_new_event_attributes"))
+        async for chunk in read_stream(self._client, self.id, after or f"{self._run_id}:0:0"):
+            yield chunk

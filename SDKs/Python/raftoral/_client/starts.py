@@ -1,105 +1,91 @@
-"""Starts of runs, and the schedules that functions declare."""
+"""Starts of runs."""
 
 import os
 import uuid
-from datetime import timedelta
-from typing import TYPE_CHECKING, Any, TypedDict
+from collections.abc import Sequence
+from typing import Any
 
-from .._errors import CallError, log
+from .._errors import CallError
+from .._wire import schema as pb
 from .._wire import values
-from .._wire.messages import Duration, Message, duration, enum_value, method
+from .._wire.codec import TRACE_HEADER
+from .._wire.messages import duration
+from .._wire.names import FORMAT_HEADER
+from .._wire.rules import has_notes
 from .client import Client
+from .functions import StartOptions as StartOptions  # noqa: PLC0414
+from .functions import Target, check_owner, is_own, rules_of
 from .handle import Handle
+from .runs import find_run
+from .schedules import declare_schedule as declare_schedule  # noqa: PLC0414
 
-if TYPE_CHECKING:
-    from .._app import Function
-
-_START, _SIGNAL_WITH_START = method("StartWorkflowExecution"), method("SignalWithStartWorkflowExecution")
-_ROLE_REMEDY = "serve the app once with the role application or operator"
+_ID_REMEDY = "choose another id, such as one that begins with the function's name"
 
 
-class StartOptions(TypedDict, total=False):
-    """docs/functions/behavior.md describes each."""
-
-    id: str
-    reuse: bool
-    delay: Duration
-    timeout: Duration
-    priority: int
-    fairness_key: str
-    signal: tuple[str, object]
+def pack_input(function: Target, args: Sequence[object], kwargs: dict[str, Any]) -> pb.Payloads:
+    return rules_of(function).pack_arguments(function._parameters, args, kwargs, f"the input of {function.name}")
 
 
-async def start(client: Client, function: "Function[..., Any]", arguments: Message) -> Handle[Any]:
+def _write_header(client: Client, function: Target, header: pb.Header, *contents: pb.Payloads) -> None:
+    if is_own(function) and (function._app._is_strict or any(map(has_notes, contents))):
+        values.put(None, header.fields[FORMAT_HEADER])
+    if client.settings.is_tracing:
+        from opentelemetry import propagate
+
+        carrier: dict[str, str] = {}
+        propagate.inject(carrier)
+        if carrier:
+            values.put(carrier, header.fields[TRACE_HEADER])
+
+
+async def start(client: Client, function: Target, arguments: pb.Payloads) -> Handle[Any]:
     client.check_caller()
     options, worker = function._options, client.worker
-    how = _SIGNAL_WITH_START if "signal" in options else _START
-    request = how.request(
-        namespace=client.settings.namespace, workflow_id=options["id"] if "id" in options else f"{function.name}-{uuid.uuid4()}",
-        input=arguments, identity=client.identity, request_id=os.urandom(16).hex(),
-        workflow_task_timeout=duration(function._app._lease),
-        workflow_id_conflict_policy=enum_value("WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING"),
-        workflow_id_reuse_policy=enum_value(f"WORKFLOW_ID_REUSE_POLICY_{'ALLOW' if options.get('reuse') else 'REJECT'}_DUPLICATE"),
-        workflow_start_delay=duration(options["delay"]) if "delay" in options else None, **function._start_fields(),
+    policy = pb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE if options.get("reuse") else pb.WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE
+    fields: dict[str, Any] = dict(
+        function._start_fields(), workflow_id=options["id"] if "id" in options else f"{function.name}-{uuid.uuid4()}",
+        namespace=client.settings.namespace, input=arguments, identity=client.identity, request_id=os.urandom(16).hex(),
+        workflow_task_timeout=duration(function._app._lease), workflow_id_reuse_policy=policy,
+        workflow_id_conflict_policy=pb.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING,
+        workflow_start_delay=duration(options["delay"]) if "delay" in options else None,
     )  # fmt: skip
     if "signal" in options:
-        request.signal_name = options["signal"][0]
-        request.signal_input.CopyFrom(values.pack(options["signal"][1]))
-    elif worker and "delay" not in options and worker.takes_start(function):
+        return await _start_with_signal(client, function, pb.SignalWithStartWorkflowExecutionRequest(**fields))
+    request = pb.StartWorkflowExecutionRequest(**fields)
+    if worker and "delay" not in options and is_own(function) and worker.takes_start(function):
         request.request_eager_execution = True
-    if client.settings.is_tracing:
-        from .._tracing import write_context
-
-        write_context(request.header)
+    _write_header(client, function, request.header, arguments)
     sent = client.channel.loop.time()
     try:
-        answer = await client.channel.exchange(how, await client.channel.encode(request))
+        answer = await client.channel.exchange(pb.StartWorkflowExecution, await client.channel.encode(request))
     except CallError as error:
-        # A run that has ended cannot take the signal.
-        if error.code != "ALREADY_EXISTS" or "signal" in options:
+        if error.code != "ALREADY_EXISTS":
             raise
-        return Handle(function, request.workflow_id, client)
+        return await _join(client, function, request.workflow_id, "", _ID_REMEDY)
     handle: Handle[Any] = Handle(function, request.workflow_id, client, answer.run_id)
-    if worker and how is _START and answer.HasField("eager_workflow_task"):
+    if worker and answer.HasField("eager_workflow_task"):
         handle._shortcut = worker.runs.take_start(answer.eager_workflow_task, sent)
+    elif not answer.started and "id" in options:
+        return await _join(client, function, request.workflow_id, answer.run_id, _ID_REMEDY)
     return handle
 
 
-def _is_declared(schedule: Message, declared: Message) -> bool:
-    return bool(schedule.action.start_workflow.memo.fields["schedule"].data == declared.data)
+async def _join(client: Client, function: Target, workflow_id: str, run_id: str, remedy: str) -> Handle[Any]:
+    if run := await find_run(client, workflow_id, run_id):
+        await check_owner(client, function, run, remedy)
+    return Handle(function, workflow_id, client, run.execution.run_id if run else run_id)
 
 
-async def _check_schedule(client: Client, schedule_id: str, declared: Message) -> None:
-    """For an app that may not change schedules. Another process may have declared this one."""
-    try:
-        if _is_declared((await client.ask("DescribeSchedule", schedule_id=schedule_id)).schedule, declared):
-            return
-    except CallError as error:
-        if error.code != "NOT_FOUND":
-            log.warning("cannot check the schedule %s: %s. If it is new or changed, %s", schedule_id, error, _ROLE_REMEDY)
-            return
-    log.error("cannot declare the schedule %s: %s", schedule_id, _ROLE_REMEDY)
-
-
-async def declare_schedule(client: Client, function: "Function[..., Any]", when: str | timedelta) -> None:
-    """An operator's changes stay until the declaration changes, and a pause stays even then."""
-    names = {"schedule_id": f"{function._app.queue}/{function.name}", "identity": client.identity}
-    spec = {"cron_string": [when]} if isinstance(when, str) else {"interval": [{"interval": duration(when)}]}
-    declared = values.pack(str(when)).payloads[0]
-    action = {
-        "workflow_id": f"{function._app.queue}/{function.name}", "workflow_task_timeout": duration(function._app._lease),
-        "memo": {"fields": {"schedule": declared}}, **function._start_fields(),
-    }  # fmt: skip
-    schedule = {"spec": spec, "action": {"start_workflow": action}}
-    try:
-        await client.ask("CreateSchedule", schedule=schedule, request_id=str(uuid.uuid4()), **names)
-        return None
-    except CallError as error:
-        if error.code == "PERMISSION_DENIED":
-            return await _check_schedule(client, names["schedule_id"], declared)
-        if error.code != "ALREADY_EXISTS":
-            raise
-    known = (await client.ask("DescribeSchedule", schedule_id=names["schedule_id"])).schedule
-    if not _is_declared(known, declared):
-        schedule |= {"state": known.state, "policies": known.policies}
-        await client.ask("UpdateSchedule", schedule=schedule, request_id=str(uuid.uuid4()), **names)
+async def _start_with_signal(client: Client, function: Target, request: pb.SignalWithStartWorkflowExecutionRequest) -> Handle[Any]:
+    options = function._options
+    request.signal_name, value = options["signal"]
+    request.signal_input.CopyFrom(rules_of(function).pack_all([value], f"the signal {request.signal_name}"))
+    _write_header(client, function, request.header, request.input, request.signal_input)
+    # The server gives the signal to whichever run has the id, so the check comes first.
+    known = await find_run(client, request.workflow_id) if "id" in options else None
+    if known and not (options.get("reuse") and known.HasField("close_time")):
+        await check_owner(client, function, known, _ID_REMEDY)
+    answer = await client.call(pb.SignalWithStartWorkflowExecution, request)
+    if answer.started or known and known.execution.run_id == answer.run_id:
+        return Handle(function, request.workflow_id, client, answer.run_id)
+    return await _join(client, function, request.workflow_id, answer.run_id, f"{_ID_REMEDY}. That run has got the signal")

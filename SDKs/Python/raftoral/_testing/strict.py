@@ -80,14 +80,14 @@ class StrictClient(Client):
             if how := {(1, 1): _UNLOCK, (0, -1): _LOCK}.get((self.waiting_count, change)):
                 await self.channel.exchange(how, how.request(), patience=0)
 
-    async def wait(self, name: str, /, **fields: Any) -> Message:
+    async def hold(self, method: Any, request: Any, execution: Any) -> Message:
         self.check_caller()
         # Only the wait for a result skips time. A test that reads a stream may be about to answer it.
-        if "history_event_filter_type" not in fields:
-            return await self.guarded(super().wait(name, **fields))
+        if not getattr(request, "history_event_filter_type", 0):
+            return await self.guarded(super().hold(method, request, execution))
         try:
             await self.count_waiter(1)
-            return await self.guarded(super().wait(name, **fields))
+            return await self.guarded(super().hold(method, request, execution))
         finally:
             await self.count_waiter(-1)
 

@@ -1,0 +1,73 @@
+"""What the client needs to know of a function and its app."""
+
+from collections.abc import Callable, Mapping
+from typing import Any, Protocol, TypedDict
+
+from .._errors import UsageError
+from .._wire import schema as pb
+from .._wire import values
+from .._wire.messages import Duration
+from .._wire.rules import FORMAT_2, STRICT, Rules
+from .client import Client
+from .runs import find_run
+
+
+class StartOptions(TypedDict, total=False):
+    """docs/functions/behavior.md describes each."""
+
+    id: str
+    reuse: bool
+    delay: Duration
+    timeout: Duration
+    priority: int
+    fairness_key: str
+    signal: tuple[str, object]
+
+
+class _App(Protocol):
+    queue: str
+    _lease: float
+    _is_strict: bool
+
+    @property
+    def _functions(self) -> Mapping[str, "Target"]: ...
+    def _connected(self) -> Client: ...
+
+
+class Target(Protocol):
+    """A function with the options of its next start."""
+
+    name: str
+    _queue: str
+    _body: Callable[..., Any]
+    _options: StartOptions
+    _parameters: values.Parameters
+
+    @property
+    def _app(self) -> _App: ...
+    @property
+    def _result_hint(self) -> Any: ...
+    def _start_fields(self) -> dict[str, Any]: ...
+
+
+def rules_of(function: Target) -> Rules:
+    return STRICT if function._app._is_strict else FORMAT_2
+
+
+def is_own(function: Target) -> bool:
+    """A remote function may have the name of one of the app's own."""
+    namesake = function._app._functions.get(function.name)
+    return namesake is not None and namesake._body is function._body
+
+
+async def check_owner(client: Client, function: Target, run: pb.WorkflowExecutionInfo, remedy: str) -> None:
+    """Refuses the run of another function. A Temporal workflow may continue as another, so its first run counts, too."""
+    wanted, workflow_id = (function.name, function._queue), run.execution.workflow_id
+    if (run.type.name, run.task_queue) == wanted:
+        return
+    first = await find_run(client, workflow_id, run.first_run_id)
+    if not first or (first.type.name, first.task_queue) != wanted:
+        raise UsageError(
+            f"the id {workflow_id!r} belongs to a run of '{run.type.name}' in the queue '{run.task_queue}', "
+            f"and not of '{function.name}' in '{function._queue}': {remedy}"
+        )

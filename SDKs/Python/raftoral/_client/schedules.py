@@ -1,0 +1,78 @@
+"""The schedules that functions declare."""
+
+import re
+import uuid
+from datetime import timedelta
+from typing import Any
+
+from .._errors import CallError, UsageError, log
+from .._wire import schema as pb
+from .._wire import values
+from .._wire.messages import duration
+from .._wire.names import FORMAT_HEADER
+from .client import Client
+from .functions import Target
+
+_ROLE_REMEDY = "serve the app once with the role application or operator"
+
+
+def _check_fields(function: Target, line: str) -> None:
+    """Many libraries begin 6 fields with the second. The server ends them with the year, so only a named year is clear."""
+    fields = [word for word in line.partition("#")[0].split() if "=" not in word]
+    if len(fields) != 6 or re.search(r"\d{4}", fields[5]):
+        return
+    text = (
+        f"the schedule '{line}' of {function.name} has 6 fields, which begin with the minute and end with the year: "
+        f"write '{' '.join(fields)} *' if the first is the second, or else '{' '.join(fields[:5])}'"
+    )
+    if function._app._is_strict:
+        raise UsageError(text)
+    log.warning("%s", text)
+
+
+def _is_declared(schedule: pb.Schedule, declared: pb.Payload) -> bool:
+    return schedule.action.start_workflow.memo.fields["schedule"].data == declared.data
+
+
+async def _describe(client: Client, schedule_id: str) -> pb.Schedule:
+    return (await client.call(pb.DescribeSchedule, pb.DescribeScheduleRequest(schedule_id=schedule_id))).schedule
+
+
+async def _check_schedule(client: Client, schedule_id: str, declared: pb.Payload) -> None:
+    """For an app that may not change schedules. Another process may have declared this one."""
+    try:
+        if _is_declared(await _describe(client, schedule_id), declared):
+            return
+    except CallError as error:
+        if error.code != "NOT_FOUND":
+            log.warning("cannot check the schedule %s: %s. If it is new or changed, %s", schedule_id, error, _ROLE_REMEDY)
+            return
+    log.error("cannot declare the schedule %s: %s", schedule_id, _ROLE_REMEDY)
+
+
+async def declare_schedule(client: Client, function: Target, when: str | timedelta) -> None:
+    """An operator's changes stay until the declaration changes, and a pause stays even then."""
+    _check_fields(function, str(when))
+    app, schedule_id = function._app, f"{function._app.queue}/{function.name}"
+    spec = {"cron_string": [when]} if isinstance(when, str) else {"interval": [{"interval": duration(when)}]}
+    # Strictness is part of the declaration, so a rollback to 0.5.0 removes the header that would keep its workers out.
+    declared = values.pack(f"{when} (strict)" if app._is_strict else str(when)).payloads[0]
+    action = pb.NewWorkflowExecutionInfo(
+        workflow_id=schedule_id, workflow_task_timeout=duration(app._lease), memo={"fields": {"schedule": declared}},
+        **function._start_fields(),
+    )  # fmt: skip
+    if app._is_strict:
+        values.put(None, action.header.fields[FORMAT_HEADER])
+    schedule: dict[str, object] = {"spec": spec, "action": {"start_workflow": action}}
+    fields: dict[str, Any] = {"schedule_id": schedule_id, "identity": client.identity, "schedule": schedule}
+    try:
+        await client.call(pb.CreateSchedule, pb.CreateScheduleRequest(request_id=str(uuid.uuid4()), **fields))
+        return None
+    except CallError as error:
+        if error.code == "PERMISSION_DENIED":
+            return await _check_schedule(client, schedule_id, declared)
+        if error.code != "ALREADY_EXISTS":
+            raise
+    if not _is_declared(known := await _describe(client, schedule_id), declared):
+        schedule.update(state=known.state, policies=known.policies)
+        await client.call(pb.UpdateSchedule, pb.UpdateScheduleRequest(request_id=str(uuid.uuid4()), **fields))

@@ -5,12 +5,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { CallError, UsageError } from "../errors";
 import { type AnswerOf, type CallOptions, Channel, type MethodName, type RequestOf } from "../wire/channel";
 import { convert } from "../wire/codec";
-import { RARE_PING_MILLISECONDS } from "../wire/link";
+import { RARE_PING_MILLISECONDS } from "../wire/peers";
 import { decode, encode, type Init } from "../wire/protobuf";
-import type { GetWorkerLimitsResponse, HistoryEvent, Messages, Payloads } from "../wire/schema";
+import type { GetWorkerLimitsResponse, HistoryEvent, Messages, Payloads, WorkflowExecution } from "../wire/schema";
 import type { Settings } from "../wire/settings";
 import { checkSize, sizeOf } from "../wire/values";
-import type { Worker } from "../worker/worker";
 
 // The deadline of a call that waits for a run. Proxies often end silent calls after a minute.
 const WAIT_MILLISECONDS = 45_000;
@@ -18,6 +17,18 @@ const WAIT_MILLISECONDS = 45_000;
 export const CONNECT_MILLISECONDS = 15_000;
 // A node that has just started tells its former features. For this long, it is asked again for one that it lacks.
 const CATCH_UP_MILLISECONDS = 3_000;
+// A client that has got no limits asks again after this time, because a proxy may have answered in the server's place.
+const RELEARN_MILLISECONDS = 30_000;
+
+/** The worker on the same connection, which can take a run's first task from the answer to its start. */
+interface LocalWorker {
+  readonly runs: { takeStart(task: AnswerOf<"PollWorkflowTaskQueue">, sent: number): Promise<Payloads | undefined> };
+  takesStart(definition: object): boolean;
+}
+
+type Execution = Init<WorkflowExecution>;
+/** Where the requests that wait name their run. */
+type Waiting = { execution?: Execution; workflowExecution?: Execution; updateRef?: { workflowExecution?: Execution } };
 
 export function codeOf(error: unknown): string {
   return error instanceof CallError ? error.code : "";
@@ -26,7 +37,7 @@ export function codeOf(error: unknown): string {
 export class Client {
   readonly channel = new Channel(this.settings);
   readonly identity = `${process.pid}@${hostname()}`;
-  worker?: Worker;
+  worker?: LocalWorker;
   /** Temporal's server does not tell its limits, so these are its defaults. */
   limits: GetWorkerLimitsResponse = {
     historyEvents: 51_200,
@@ -36,6 +47,7 @@ export class Client {
     pausesSteps: false,
   };
   isRaftoral = false;
+  private relearnAt = Infinity;
   /** For each method, its request, and the namespace and the identity in that. */
   private readonly senders = new Map<MethodName, { type: keyof Messages; fields: Buffer }>();
 
@@ -53,14 +65,17 @@ export class Client {
     try {
       this.limits = await this.ask("GetWorkerLimits", {}, { timeout: 3_000, patience });
       this.isRaftoral = true;
+      this.pingEvery(0);
     } catch (error) {
-      if (codeOf(error) === "UNIMPLEMENTED" && this.channel.peers.pingMilliseconds < RARE_PING_MILLISECONDS) {
-        // Temporal's server closes a connection that pings every second.
-        this.channel.peers.pingMilliseconds = RARE_PING_MILLISECONDS;
-        this.channel.changeNode();
-      }
+      this.relearnAt = performance.now() + RELEARN_MILLISECONDS;
+      // Temporal's server closes a connection that pings every second.
+      if (codeOf(error) === "UNIMPLEMENTED" && !this.isRaftoral) this.pingEvery(RARE_PING_MILLISECONDS);
       return error;
     }
+  }
+
+  private pingEvery(milliseconds: number): void {
+    this.channel.peers.pingMilliseconds = Math.max(milliseconds, this.channel.peers.pingMillisecondsMin);
   }
 
   /** Only a fresh answer shows that the server cannot pause. Without one, it throws the error of the call. */
@@ -118,16 +133,28 @@ export class Client {
     request: Init<RequestOf<N>>,
     options: CallOptions = { timeout: 15_000 },
   ): Promise<AnswerOf<N>> {
+    if (!this.isRaftoral && performance.now() >= this.relearnAt) {
+      this.relearnAt = Infinity;
+      void this.learnLimits();
+    }
     const answer = await this.channel.send(name, await this.seal(name, this.encode(name, request)), options);
     await this.unseal(`${name}Response`, answer);
     return answer;
   }
 
+  describe(workflowId: string, runId = "", signal?: AbortSignal): Promise<AnswerOf<"DescribeWorkflowExecution">> {
+    return this.ask("DescribeWorkflowExecution", { execution: { workflowId, runId } }, { timeout: 15_000, signal });
+  }
+
   /** A call that the server holds until something happens. */
   async wait<N extends MethodName>(name: N, request: Init<RequestOf<N>>, signal?: AbortSignal): Promise<AnswerOf<N>> {
-    for (;;) {
+    const { execution, workflowExecution, updateRef } = request as Waiting;
+    const run = execution ?? workflowExecution ?? updateRef?.workflowExecution;
+    for (let wasEnded = false; ; wasEnded = true) {
       try {
-        return await this.ask(name, request, { timeout: WAIT_MILLISECONDS, signal });
+        // A proxy ends a long wait as it reports a dead cluster. A call that does not wait tells them apart.
+        if (wasEnded && run?.workflowId) await this.describe(run.workflowId, run.runId, signal);
+        return await this.ask(name, request, { timeout: WAIT_MILLISECONDS, isWait: true, signal });
       } catch (error) {
         if (codeOf(error) !== "DEADLINE_EXCEEDED") throw error;
       }

@@ -1,43 +1,29 @@
-// A durable function with the options of its next start, and the schedule that it declares.
+// A durable function with the options of its next start.
 
 import { randomUUID } from "node:crypto";
-import type { App } from "../app";
-import type { Duration, Schema, StartOptions } from "../options";
-import { traceHeader } from "../tracing";
+import type { Schema, StartOptions } from "../options";
 import type { Context, DurableFunction } from "../types";
 import { duration } from "../wire/durations";
-import type { Init } from "../wire/protobuf";
+import { FORMAT_HEADER } from "../wire/names";
+import { has, type Init } from "../wire/protobuf";
+import { hasNotes } from "../wire/rules";
 import * as api from "../wire/schema";
 import { checkNames } from "../wire/settings";
-import { pack, put, unpack, validated } from "../wire/values";
+import { traceHeader } from "../wire/traces";
+import { put } from "../wire/values";
 import { type Client, codeOf } from "./client";
-import { packSignal, RunHandle } from "./handle";
+import { type Owner, packSignal, RunHandle, rulesOf } from "./handle";
+import { checkOwner, findRun } from "./runs";
+import { declareSchedule } from "./schedules";
 
 export type Body = (ctx: Context, ...args: unknown[]) => Promise<unknown>;
 type Start = Init<api.StartWorkflowExecutionRequest & api.SignalWithStartWorkflowExecutionRequest>;
 const START_OPTIONS = ["id", "reuse", "delay", "timeout", "priority", "fairnessKey", "signal"];
-const ROLE_REMEDY = "serve the app once with the role application or operator";
-
-function isDeclared(schedule: api.Schedule, declared: api.Payload): boolean {
-  return Boolean(schedule.action.startWorkflow.memo.fields.schedule?.data.equals(declared.data));
-}
-
-/** For an app that may not change schedules. Another process may have declared this one. */
-async function checkSchedule(client: Client, scheduleId: string, declared: api.Payload): Promise<void> {
-  const { logger } = client.settings;
-  try {
-    if (isDeclared((await client.ask("DescribeSchedule", { scheduleId })).schedule, declared)) return;
-  } catch (error) {
-    if (codeOf(error) !== "NOT_FOUND") {
-      return logger.warn(`cannot check the schedule ${scheduleId}: ${error}. If it is new or changed, ${ROLE_REMEDY}`);
-    }
-  }
-  logger.error(`cannot declare the schedule ${scheduleId}: ${ROLE_REMEDY}`);
-}
+const ID_REMEDY = "choose another id, such as one that begins with the function's name";
 
 export class Definition implements DurableFunction<unknown[], unknown> {
   constructor(
-    readonly app: App,
+    readonly app: Owner,
     readonly name: string,
     readonly queue: string,
     readonly body?: Body,
@@ -51,7 +37,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
   }
 
   handle(id: string): RunHandle {
-    return new RunHandle(this.app, id);
+    return new RunHandle(this, id);
   }
 
   /** What a start, a child and a schedule have in common. */
@@ -72,49 +58,49 @@ export class Definition implements DurableFunction<unknown[], unknown> {
   async start(...args: unknown[]): Promise<RunHandle> {
     const client = this.app.connected();
     const { id = `${this.name}-${randomUUID()}`, reuse, delay, signal } = this.chosen;
-    const input = pack(...args);
-    if (this.declared.schema) await validated(unpack(input), this.declared.schema, `the input of ${this.name}`);
+    const [rules, what] = [rulesOf(this.app), `the input of ${this.name}`];
+    const input = rules.pack(args, what, client.settings.logger);
+    if (this.declared.schema) await rules.validated(rules.unpack(input), this.declared.schema, what);
     const request = this.startFields(id, input, reuse);
     request.requestId = randomUUID();
     request.workflowIdConflictPolicy = api.WorkflowIdConflictPolicy.USE_EXISTING;
     if (delay) request.workflowStartDelay = duration(delay);
     if (client.settings.tracing) request.header = traceHeader(client.settings.tracing);
-    if (signal) {
-      [request.signalName, request.signalInput] = await packSignal(...signal);
-      return new RunHandle(this.app, id, (await client.ask("SignalWithStartWorkflowExecution", request)).runId);
+    const message = signal && (await packSignal(rules, client, ...signal));
+    if (this.body && (rules.isStrict || hasNotes(input) || (message && hasNotes(message[1])))) {
+      request.header = { fields: { ...request.header?.fields, [FORMAT_HEADER]: put(undefined) } };
     }
-    request.requestEagerExecution = !delay && client.worker?.takesStart(this);
+    if (message) return this.startWithSignal(client, id, { ...request, signalName: message[0], signalInput: message[1] });
+    request.requestEagerExecution = !delay && Boolean(this.body) && client.worker?.takesStart(this);
     try {
       const [name, sent] = ["StartWorkflowExecution", performance.now()] as const;
-      const { runId, eagerWorkflowTask: task } = await client.channel.send(
-        name,
-        await client.seal(name, client.encode(name, request)),
-      );
-      return new RunHandle(this.app, id, runId, task.taskToken.length ? client.worker?.runs.takeStart(task, sent) : undefined);
+      const data = await client.seal(name, client.encode(name, request));
+      const { runId, started, eagerWorkflowTask: task } = await client.channel.send(name, data);
+      if (task.taskToken.length) return new RunHandle(this, id, client, runId, client.worker?.runs.takeStart(task, sent));
+      return started || !this.chosen.id ? new RunHandle(this, id, client, runId) : this.join(client, id, runId, ID_REMEDY);
     } catch (error) {
-      if (codeOf(error) === "ALREADY_EXISTS") return this.handle(id);
+      if (codeOf(error) === "ALREADY_EXISTS") return this.join(client, id, "", ID_REMEDY);
       throw error;
     }
   }
 
-  /** An operator's changes stay until the declaration changes, and a pause stays even then. */
+  private async join(client: Client, id: string, runId: string, remedy: string): Promise<RunHandle> {
+    const run = await findRun(client, id, runId);
+    if (run) await checkOwner(client, this, run, remedy);
+    return new RunHandle(this, id, client, run?.execution.runId ?? runId);
+  }
+
+  private async startWithSignal(client: Client, id: string, request: Start): Promise<RunHandle> {
+    // The server gives the signal to whichever run has the id, so the check comes first.
+    const known = this.chosen.id ? await findRun(client, id) : undefined;
+    if (known && !(this.chosen.reuse && has(known, "closeTime"))) await checkOwner(client, this, known, ID_REMEDY);
+    const { runId, started } = await client.ask("SignalWithStartWorkflowExecution", request);
+    if (started || known?.execution.runId === runId) return new RunHandle(this, id, client, runId);
+    return this.join(client, id, runId, `${ID_REMEDY}. That run has got the signal`);
+  }
+
   async declareSchedule(client: Client): Promise<void> {
-    const when = this.declared.schedule;
-    if (when === undefined) return;
-    const [scheduleId, declared] = [`${this.queue}/${this.name}`, put(String(when))];
-    const schedule: Init<api.Schedule> = {
-      spec: /[ @]/.test(String(when)) ? { cronString: [String(when)] } : { interval: [{ interval: duration(when as Duration) }] },
-      action: { startWorkflow: { ...this.startFields(scheduleId, undefined, true), memo: { fields: { schedule: declared } } } },
-    };
-    try {
-      await client.ask("CreateSchedule", { scheduleId, schedule, requestId: randomUUID() });
-    } catch (error) {
-      if (codeOf(error) === "PERMISSION_DENIED") return checkSchedule(client, scheduleId, declared);
-      if (codeOf(error) !== "ALREADY_EXISTS") throw error;
-      const known = (await client.ask("DescribeSchedule", { scheduleId })).schedule;
-      if (isDeclared(known, declared)) return;
-      const { state, policies } = known;
-      await client.ask("UpdateSchedule", { scheduleId, schedule: { ...schedule, state, policies }, requestId: randomUUID() });
-    }
+    const [when, id] = [this.declared.schedule, `${this.queue}/${this.name}`];
+    if (when !== undefined) await declareSchedule(client, id, when, this.startFields(id, undefined, true), this.app.isStrict);
   }
 }

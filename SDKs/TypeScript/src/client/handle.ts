@@ -1,15 +1,15 @@
 // A run as its callers see it.
 
 import { randomUUID } from "node:crypto";
-import type { App } from "../app";
 import { RunFailed, UsageError } from "../errors";
 import type { Chunk, Handle, Signal, Status } from "../types";
 import { ending, errorOf } from "../wire/failures";
 import { has, type Init } from "../wire/protobuf";
+import { FORMAT_2, type Rules, STRICT } from "../wire/rules";
 import * as api from "../wire/schema";
-import { pack, unpack, validated } from "../wire/values";
-import type { Client } from "./client";
-import { Reader } from "./streams";
+import { type Client, codeOf } from "./client";
+import { checkOwner, lastEvent } from "./runs";
+import { readStream } from "./streams";
 
 const STATUSES: Record<number, Status> = {
   2: "completed",
@@ -25,70 +25,88 @@ const ENDINGS: Record<number, string> = {
   [api.EventType.WORKFLOW_EXECUTION_TIMED_OUT]: "TimedOut",
 };
 
-export async function packSignal(signal: Signal<unknown> | string, value: unknown): Promise<[string, api.Payloads]> {
-  const packed = pack(value);
-  if (typeof signal === "string") return [signal, packed];
-  if (signal.schema) await validated(unpack(packed), signal.schema, `the signal ${signal.name}`);
-  return [signal.name, packed];
+/** What the client needs to know of an app. */
+export interface Owner {
+  readonly lease: number;
+  readonly isStrict: boolean;
+  connected(preferred?: Client): Client;
 }
 
-function packList(args: unknown[]): api.Payloads {
-  if (Array.isArray(args)) return pack(...args);
-  throw new UsageError('give the arguments as a list, as in update("add", [2])');
+interface Target {
+  readonly app: Owner;
+  readonly name: string;
+  readonly queue: string;
+}
+
+export function rulesOf(app: Owner): Rules {
+  return app.isStrict ? STRICT : FORMAT_2;
+}
+
+export async function packSignal(
+  rules: Rules,
+  client: Client,
+  signal: Signal<unknown> | string,
+  value: unknown,
+): Promise<[string, api.Payloads]> {
+  const { name, schema }: Signal<unknown> = typeof signal === "string" ? { name: signal } : signal;
+  const packed = rules.pack([value], `the signal ${name}`, client.settings.logger);
+  if (schema) await rules.validated(rules.unpack(packed), schema, `the signal ${name}`);
+  return [name, packed];
 }
 
 export class RunHandle implements Handle<unknown> {
-  readonly #app: App;
+  readonly #target: Target;
+  readonly #rules: Rules;
+  /** The client that has started the run. */
+  readonly #starter?: Client;
   readonly #runId: string;
   /** Has the result if this process completes the run at once. */
   readonly #shortcut?: Promise<api.Payloads | undefined>;
 
   constructor(
-    app: App,
+    target: Target,
     readonly id: string,
+    starter?: Client,
     runId = "",
     shortcut?: Promise<api.Payloads | undefined>,
   ) {
-    this.#app = app;
+    this.#target = target;
+    this.#rules = rulesOf(target.app);
+    this.#starter = starter;
     this.#runId = runId;
     this.#shortcut = shortcut;
   }
 
-  private execution(runId = ""): Init<api.WorkflowExecution> {
-    return { workflowId: this.id, runId };
+  private client(): Client {
+    return this.#target.app.connected(this.#starter);
+  }
+
+  private execution(): Init<api.WorkflowExecution> {
+    return { workflowId: this.id };
+  }
+
+  private packList(args: unknown[], what: string): api.Payloads {
+    if (Array.isArray(args)) return this.#rules.pack(args, what, this.client().settings.logger);
+    throw new UsageError('give the arguments as a list, as in update("add", [2])');
   }
 
   async result({ signal }: { signal?: AbortSignal } = {}): Promise<unknown> {
-    const client = this.#app.connected();
+    const client = this.client();
     const packed = signal ? undefined : await this.#shortcut;
-    if (packed) return unpack(packed);
-    const closing = { waitNewEvent: true, historyEventFilterType: api.HistoryEventFilterType.CLOSE_EVENT };
-    for (let runId = this.#runId; ; ) {
-      const [last] = await client.history({ execution: this.execution(runId), ...closing }, signal);
-      if (!last) continue;
-      runId = await this.successor(client, last, runId);
-      if (runId) continue;
-      if (last.eventType === api.EventType.WORKFLOW_EXECUTION_COMPLETED)
-        return unpack(last.workflowExecutionCompletedEventAttributes.result);
-      const [type, reason] = [
-        ENDINGS[last.eventType],
-        last.workflowExecutionTerminatedEventAttributes.reason || `the run has no result: ${ENDINGS[last.eventType]}`,
-      ];
-      throw errorOf(RunFailed, this.id, type ? ending(type, reason) : last.workflowExecutionFailedEventAttributes.failure);
-    }
+    if (packed) return this.#rules.unpack(packed);
+    const run = !this.#runId && this.#rules.isStrict ? await this.info(signal) : undefined;
+    if (run) await checkOwner(client, this.#target, run, "take the handle from that function");
+    const last = await lastEvent(client, this.id, run?.execution.runId ?? this.#runId, signal);
+    if (last.eventType === api.EventType.WORKFLOW_EXECUTION_COMPLETED)
+      return this.#rules.unpack(last.workflowExecutionCompletedEventAttributes.result);
+    const type = ENDINGS[last.eventType];
+    const reason = last.workflowExecutionTerminatedEventAttributes.reason || `the run has no result: ${type}`;
+    const failure = type ? ending(type, reason) : last.workflowExecutionFailedEventAttributes.failure;
+    throw errorOf(RunFailed, this.id, failure, this.#rules);
   }
 
-  /** The run that continues after this last event, by continue-as-new, a reset or a repair. */
-  private async successor(client: Client, last: api.HistoryEvent, runId: string): Promise<string> {
-    const following: string = Object.values(last).find((part) => part.newExecutionRunId)?.newExecutionRunId ?? "";
-    if (following || last.eventType === api.EventType.WORKFLOW_EXECUTION_COMPLETED) return following;
-    const described = await client.ask("DescribeWorkflowExecution", { execution: this.execution(runId) });
-    // Without a run id the event may be of an earlier run, so the caller reads that of this one.
-    return runId ? described.workflowExtendedInfo.resetRunId : described.workflowExecutionInfo.execution.runId;
-  }
-
-  private async info(): Promise<api.WorkflowExecutionInfo> {
-    return (await this.#app.connected().ask("DescribeWorkflowExecution", { execution: this.execution() })).workflowExecutionInfo;
+  private async info(signal?: AbortSignal): Promise<api.WorkflowExecutionInfo> {
+    return (await this.client().describe(this.id, "", signal)).workflowExecutionInfo;
   }
 
   async status(): Promise<Status> {
@@ -96,31 +114,48 @@ export class RunHandle implements Handle<unknown> {
   }
 
   async signal(signal: Signal<unknown> | string, ...[value]: unknown[]): Promise<void> {
-    const [signalName, input] = await packSignal(signal, value);
-    await this.#app
-      .connected()
-      .ask("SignalWorkflowExecution", { workflowExecution: this.execution(), signalName, input, requestId: randomUUID() });
+    const client = this.client();
+    const [signalName, input] = await packSignal(this.#rules, client, signal, value);
+    const request = { workflowExecution: this.execution(), signalName, input, requestId: randomUUID() };
+    await client.ask("SignalWorkflowExecution", request);
   }
 
   async cancel(): Promise<void> {
-    await this.#app
-      .connected()
-      .ask("RequestCancelWorkflowExecution", { workflowExecution: this.execution(), requestId: randomUUID() });
+    // A call is repeated if its answer is lost (RFC 9113 §8.7). The first run's id keeps it from a later start of this id.
+    const request = { workflowExecution: this.execution(), firstExecutionRunId: (await this.info()).firstRunId };
+    try {
+      await this.client().ask("RequestCancelWorkflowExecution", { ...request, requestId: randomUUID() });
+    } catch (error) {
+      if (codeOf(error) !== "NOT_FOUND") throw error;
+    }
   }
 
   async terminate(reason = ""): Promise<void> {
-    await this.#app.connected().ask("TerminateWorkflowExecution", { workflowExecution: this.execution(), reason });
+    const [client, run] = [this.client(), await this.info()];
+    const request = { workflowExecution: this.execution(), firstExecutionRunId: run.firstRunId, reason };
+    try {
+      await client.ask("TerminateWorkflowExecution", request);
+    } catch (error) {
+      if (codeOf(error) !== "NOT_FOUND" || has(run, "closeTime")) throw error;
+      // The call has no request id, so its repetition is refused after a first attempt that has succeeded.
+      const last = await lastEvent(client, this.id, run.execution.runId);
+      if (last.eventType !== api.EventType.WORKFLOW_EXECUTION_TERMINATED) throw error;
+    }
   }
 
   async query<T>(name: string, args: unknown[] = []): Promise<T> {
-    const query = { queryType: name, queryArgs: packList(args) };
-    return unpack((await this.#app.connected().ask("QueryWorkflow", { execution: this.execution(), query })).queryResult) as T;
+    const query = { queryType: name, queryArgs: this.packList(args, `the query ${name}`) };
+    const answer = await this.client().ask("QueryWorkflow", { execution: this.execution(), query });
+    return this.#rules.unpack(answer.queryResult) as T;
   }
 
   async update<T>(name: string, args: unknown[] = [], { id, signal }: { id?: string; signal?: AbortSignal } = {}): Promise<T> {
-    const client = this.#app.connected();
+    const client = this.client();
     const waitPolicy = { lifecycleStage: api.UpdateWorkflowExecutionLifecycleStage.COMPLETED };
-    const request = { meta: { updateId: id ?? randomUUID(), identity: client.identity }, input: { name, args: packList(args) } };
+    const request = {
+      meta: { updateId: id ?? randomUUID(), identity: client.identity },
+      input: { name, args: this.packList(args, `the update ${name}`) },
+    };
     let answer: Pick<api.UpdateWorkflowExecutionResponse, "outcome" | "stage" | "updateRef"> | undefined;
     while (!answer || !has(answer, "outcome")) {
       if (answer && answer.stage >= api.UpdateWorkflowExecutionLifecycleStage.ACCEPTED) {
@@ -133,22 +168,11 @@ export class RunHandle implements Handle<unknown> {
         );
       }
     }
-    if (has(answer.outcome, "failure")) throw errorOf(RunFailed, `the update ${name}`, answer.outcome.failure);
-    return unpack(answer.outcome.success) as T;
+    if (has(answer.outcome, "failure")) throw errorOf(RunFailed, `the update ${name}`, answer.outcome.failure, this.#rules);
+    return this.#rules.unpack(answer.outcome.success) as T;
   }
 
   async *stream({ after, signal }: { after?: string; signal?: AbortSignal } = {}): AsyncGenerator<Chunk, void, undefined> {
-    const client = this.#app.connected();
-    const cursor = /^([\w-]*):(\d+):(\d+)$/.exec(after || `${this.#runId}:0:0`);
-    if (!cursor) throw new UsageError(`'${after}' is no cursor: give that of a chunk`);
-    const reader = new Reader([+cursor[2], +cursor[3]]);
-    for (let runId = cursor[1] || (await this.info()).execution.runId; runId; ) {
-      let last: api.HistoryEvent | undefined;
-      for await (const page of client.pages({ execution: this.execution(runId), waitNewEvent: true }, signal)) {
-        for (last of page) yield* reader.read(runId, last);
-      }
-      runId = last ? await this.successor(client, last, runId) : "";
-      reader.beginNextRun(last?.eventType !== api.EventType.WORKFLOW_EXECUTION_CONTINUED_AS_NEW);
-    }
+    yield* readStream(this.client(), this.id, after || `${this.#runId}:0:0`, signal);
   }
 }

@@ -4,10 +4,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { CallError } from "../errors";
 import { FrameLink } from "./http2";
 import { LibraryLink } from "./library";
-import { type Link, Peers, type Stream } from "./link";
+import { type Link, type Stream, UNSENT } from "./link";
+import { Peers } from "./peers";
 import { decode } from "./protobuf";
 import type { Messages } from "./schema";
 import type { Settings } from "./settings";
+import { refusesSize } from "./statuses";
 
 // The connections of one client. Further calls wait for room.
 const LINK_COUNT_MAX = 200;
@@ -15,6 +17,11 @@ const LINK_COUNT_MAX = 200;
 const TOKEN_MILLISECONDS = 30_000;
 // The node is left after so many answers `UNAVAILABLE` in a row.
 const UNAVAILABLE_COUNT_MAX = 3;
+// The time between two connections while no node works. It grows as in gRPC's "Connection Backoff Protocol", but ends far
+// below its 120 s, because a worker must be back before its leases end.
+const [BACKOFF_MILLISECONDS_MIN, BACKOFF_MILLISECONDS_MAX] = [50, 1_000];
+// A wait that fails after this time was held, and then ended by a proxy.
+const HELD_MILLISECONDS_MIN = 900;
 export const PASSING_CODES = ["UNAVAILABLE", "RESOURCE_EXHAUSTED", "DEADLINE_EXCEEDED", "ABORTED", "CANCELLED", "INTERNAL"];
 
 export type MethodName = { [K in keyof Messages]: K extends `${infer Name}Response` ? Name : never }[keyof Messages];
@@ -26,7 +33,14 @@ export interface CallOptions {
   timeout?: number;
   /** For all attempts that follow a failure. */
   patience?: number;
+  /** A wait that was held ends as `DEADLINE_EXCEEDED`, whoever has ended it. */
+  isWait?: boolean;
   signal?: AbortSignal;
+}
+
+/** A proxy or the server refuses the request for its size, so no retry helps. */
+export class TooLarge extends CallError {
+  override name = "CallError";
 }
 
 const PATHS: Record<string, string> = {
@@ -43,6 +57,7 @@ class Call {
   private link?: Link;
   private stream?: Stream;
   private pause = 10;
+  private began = 0;
   private until?: number;
   private hasRenewed = false;
 
@@ -58,6 +73,7 @@ class Call {
   attempt(): void {
     if (!this.channel.calls.has(this)) return;
     PATHS[this.name] ??= `/temporal.api.workflowservice.v1.WorkflowService/${this.name}`;
+    this.began = performance.now();
     this.link = this.channel.freeLink();
     this.stream = this.link?.call(PATHS[this.name], this.data, this.options.timeout ?? 10_000, (code, content) =>
       this.ended(code, content),
@@ -70,7 +86,7 @@ class Call {
       if (this.channel.calls.has(this)) this.failed(code, content);
       return;
     }
-    this.channel.unavailableCount = 0;
+    this.channel.unavailableCount = this.channel.changeCount = 0;
     try {
       ANSWERS[this.name] ??= `${this.name}Response`;
       this.resolve(decode(ANSWERS[this.name], content) as never);
@@ -81,13 +97,24 @@ class Call {
   }
 
   private failed(code: string, text: string): void {
-    this.until ??= performance.now() + (this.options.patience ?? this.channel.settings.timeout);
+    const now = performance.now();
+    if (code === UNSENT) {
+      if (this.until) this.until += now - this.began;
+      this.attempt();
+      return;
+    }
+    this.until ??= now + (this.options.patience ?? this.channel.settings.timeout);
     if (code === "UNAVAILABLE" && this.link) this.channel.distrust(this.link);
-    const isTooLarge = code === "RESOURCE_EXHAUSTED" && this.data.length > 4 << 20;
+    const isPassing = PASSING_CODES.includes(code);
     if (code === "UNAUTHENTICATED" && !this.hasRenewed) {
       this.hasRenewed = true;
       this.channel.renewToken().then(() => this.attempt());
-    } else if (PASSING_CODES.includes(code) && performance.now() < this.until && !isTooLarge) {
+    } else if (refusesSize(code, text, this.data.length)) {
+      const problem = `${this.name}: a request of ${this.data.length} bytes is too large (${text})`;
+      this.cancel(new TooLarge("OUT_OF_RANGE", `${problem}: raise the limit of your proxy, or store large values elsewhere`));
+    } else if (this.options.isWait && now - this.began >= HELD_MILLISECONDS_MIN && (isPassing || code === "UNKNOWN")) {
+      this.cancel(new CallError("DEADLINE_EXCEEDED", `${this.name}: ${text}`));
+    } else if (isPassing && now < this.until) {
       setTimeout(() => this.attempt(), (this.pause * (1 + Math.random())) / 2);
       this.pause = Math.min(1_000, 2 * this.pause);
     } else {
@@ -106,10 +133,15 @@ export class Channel {
   readonly peers = new Peers(this.settings);
   readonly calls = new Set<Call>();
   unavailableCount = 0;
+  /** The changes of the node since the last answer. */
+  changeCount = 0;
   isClosed = false;
   private links: Link[] = [];
   private formerLinks: Link[] = [];
   private turn = 0;
+  // The links connect at `connectAt`, and those of the next node at `changeAt`.
+  private connectAt = 0;
+  private changeAt = 0;
   private timer?: NodeJS.Timeout;
   private renewal?: Promise<void>;
 
@@ -148,7 +180,8 @@ export class Channel {
     for (const link of this.links) if (link.hasRoom()) return link;
     if (this.links.some((link) => !link.isOpen)) this.changeNode();
     if (this.links.length >= LINK_COUNT_MAX) return undefined;
-    this.links.push(new (this.settings.transport === "builtin" ? FrameLink : LibraryLink)(this.peers, this.turn));
+    const Kind = this.settings.transport === "builtin" ? FrameLink : LibraryLink;
+    this.links.push(new Kind(this.peers, this.turn, this.connectAt - performance.now()));
     return this.links.at(-1);
   }
 
@@ -156,7 +189,8 @@ export class Channel {
     if (!this.links.includes(link)) return;
     // While a shard is down every node says so, and the former links still have their polls.
     const hasRoom = this.formerLinks.filter((former) => !former.isClosed).length < LINK_COUNT_MAX;
-    if (!link.isOpen || (++this.unavailableCount >= UNAVAILABLE_COUNT_MAX && hasRoom)) this.changeNode();
+    const mayLeave = hasRoom && performance.now() >= this.changeAt;
+    if (!link.isOpen || (++this.unavailableCount >= UNAVAILABLE_COUNT_MAX && mayLeave)) this.changeNode();
   }
 
   /** Open calls end where they are. */
@@ -165,6 +199,11 @@ export class Channel {
     this.formerLinks = [...this.formerLinks, ...this.links].filter((link) => !link.isClosed);
     [this.links, this.unavailableCount] = [[], 0];
     this.turn++;
+    // Each node gets its first try at once, and its later ones as often as if it were alone.
+    const rounds = Math.floor(this.changeCount++ / this.peers.nodeCount());
+    const backoff = Math.min(BACKOFF_MILLISECONDS_MIN * 1.6 ** rounds, BACKOFF_MILLISECONDS_MAX) / this.peers.nodeCount();
+    this.connectAt = Math.max(performance.now(), rounds ? this.changeAt : 0);
+    this.changeAt = this.connectAt + backoff * (0.8 + 0.4 * Math.random());
   }
 
   /** The caller applies the codec. */

@@ -1,12 +1,16 @@
-// HPACK (RFC 7541) without a dynamic table. The client's first SETTINGS forbid one, and precede its first request.
+// HPACK (RFC 7541). The client's first SETTINGS forbid a dynamic table, but bind the peer only once it has acknowledged them
+// (RFC 9113 §4.3.1).
 
 // The lengths of the codes of appendix B, each plus 48. The code is canonical, so they determine it.
 const CODE_LENGTHS =
   "=GLLLLLLLHNLLNLLLLLLLLNLLLLLLLLL6::<=68;::8;8666555666666678?6<:=67777777777777777777777878=C=>6?56565666577666567655677777?;>=L" +
   "DFDDFFFGFGGGGGHGHHFGHGGGGEFGFGGHFEDFFGGEGFFHEFGGEEFEGFGGDFFFGFFGJJDCFGFIJJJKKJHICEJKKJKHEEJJLKKKDHDEFEEGFFIIHHJGJKJJKKKKKLKKKKKJ";
-// The entries 8 to 14 of the static table. No other one matters to gRPC.
+// The entries 8 to 14 of the static table. Of the others, only `content-type` matters to gRPC.
 const STATUSES = ["200", "204", "206", "304", "400", "404", "500"];
-const STATIC_COUNT = 61;
+const [CONTENT_TYPE_INDEX, STATIC_COUNT] = [31, 61];
+const [TABLE_BYTE_COUNT_MAX, ENTRY_BYTE_COUNT_MIN] = [4_096, 32];
+// A longer text gets Huffman's code, because proxies limit a header's encoded size. Plain text is faster to read.
+const PLAIN_BYTE_COUNT_MAX = 1 << 10;
 
 // By their codes, each behind a bit 1.
 const symbols = new Map<number, string>();
@@ -26,7 +30,38 @@ function expand(data: Buffer): string {
   return text;
 }
 
-export function decodeHeaders(block: Buffer): Record<string, string> {
+function compress(text: string): string {
+  const codes = new Map([...symbols].map(([code, symbol]) => [symbol, code.toString(2).slice(1)]));
+  const bits = [...text].map((symbol) => codes.get(symbol)).join("");
+  return bits.replace(/.{1,8}/g, (byte) => String.fromCharCode(Number.parseInt(byte.padEnd(8, "1"), 2)));
+}
+
+/** The peer never refers to an entry that it has evicted, so this keeps as many as could fit (section 4.1). */
+export class DynamicTable {
+  readonly entries: [name: string, value: string][] = [];
+  private byteCountMax = TABLE_BYTE_COUNT_MAX;
+
+  resize(byteCount: number): void {
+    if (byteCount > TABLE_BYTE_COUNT_MAX) throw new RangeError("the dynamic table is too large");
+    this.byteCountMax = byteCount;
+    this.entries.splice(byteCount / ENTRY_BYTE_COUNT_MIN);
+  }
+
+  add(name: string, value: string): void {
+    this.entries.unshift([name, value]);
+    this.entries.splice(name.length + value.length > this.byteCountMax ? 0 : this.byteCountMax / ENTRY_BYTE_COUNT_MIN);
+  }
+
+  find(index: number): [name: string, value: string] {
+    if (STATUSES[index - 8]) return [":status", STATUSES[index - 8]];
+    if (index > 0 && index <= STATIC_COUNT) return [index === CONTENT_TYPE_INDEX ? "content-type" : "", ""];
+    const entry = this.entries[index - STATIC_COUNT - 1];
+    if (!entry) throw new RangeError("a header refers to no entry of a table");
+    return entry;
+  }
+}
+
+export function decodeHeaders(block: Buffer, table: DynamicTable): Record<string, string> {
   const fields: Record<string, string> = Object.create(null);
   let at = 0;
 
@@ -51,18 +86,23 @@ export function decodeHeaders(block: Buffer): Record<string, string> {
     // Section 6: an indexed field, a literal to be indexed, a size of the table, or another literal.
     const mask = [127, 63, 31].find((bits) => block[at] > bits) ?? 15;
     const index = integer(mask);
-    if (mask === 31) continue;
-    if (index > STATIC_COUNT) throw new RangeError("a header refers to the dynamic table");
-    const name = STATUSES[index - 8] ? ":status" : index ? "" : text();
-    fields[name] = mask === 127 ? STATUSES[index - 8] : text();
+    if (mask === 31) {
+      table.resize(index);
+      continue;
+    }
+    const [name, value] = mask === 127 ? table.find(index) : [index ? table.find(index)[0] : text(), text()];
+    if (mask === 63) table.add(name, value);
+    fields[name] = value;
   }
   return fields;
 }
 
 /** As literals that are never indexed (section 6.2.3). The texts are in ASCII. */
 export function encodeHeaders(fields: Record<string, string>): Buffer {
-  function literal(text: string): string {
-    const bytes = [Math.min(text.length, 127)];
+  function literal(plain: string): string {
+    const isCoded = plain.length > PLAIN_BYTE_COUNT_MAX;
+    const text = isCoded ? compress(plain) : plain;
+    const bytes = [Math.min(text.length, 127) | (isCoded ? 128 : 0)];
     for (let rest = text.length - 127; rest >= 0; rest = rest >> 7 || -1) bytes.push((rest & 127) | (rest > 127 ? 128 : 0));
     return String.fromCharCode(...bytes) + text;
   }

@@ -1,8 +1,8 @@
 // The frames of HTTP/2 (RFC 9113). The calls of one iteration of the event loop share their writes.
 
 import type { Socket } from "node:net";
-import { decodeHeaders, encodeHeaders } from "./hpack";
-import { HEAD_BYTE_COUNT, Link, STREAM_ID_MAX, type Stream, WINDOW_BYTE_COUNT } from "./link";
+import { DynamicTable, decodeHeaders, encodeHeaders } from "./hpack";
+import { FRAME_BYTE_COUNT_MAX, Link, STREAM_ID_MAX, type Stream, WINDOW_BYTE_COUNT } from "./link";
 
 enum Frame {
   data = 0,
@@ -22,8 +22,9 @@ enum Setting {
   windowSize = 4,
 }
 const [END_STREAM, ACK, END_HEADERS, PADDED, PRIORITY] = [1, 1, 4, 8, 32];
-const CANCEL = 8;
-const FRAME_BYTE_COUNT_MAX = 16_384;
+const [NO_ERROR, PROTOCOL_ERROR, FLOW_CONTROL_ERROR, CANCEL] = [0, 1, 3, 8];
+const HEAD_BYTE_COUNT = 9;
+const WINDOW_BYTE_COUNT_MAX = 2 ** 31 - 1;
 // The headers or trailers of one answer.
 const HEADER_BYTE_COUNT_MAX = 1 << 20;
 // What waits for a server that does not read.
@@ -60,7 +61,10 @@ export class FrameLink extends Link {
   private output = [PREFACE];
   private input = NOTHING;
   private isAttached = false;
-  private blocked: Stream[] = [];
+  private isAcknowledged = false;
+  private errorCode = NO_ERROR;
+  private readonly streams = new Map<number, Stream>();
+  private readonly table = new DynamicTable();
   private readonly heads = new Map<string, { timeout: number; token: string; block: Buffer }>();
   private readonly blocks = new Map<string, Record<string, string>>();
   /** A header block that is being continued. */
@@ -72,13 +76,21 @@ export class FrameLink extends Link {
   protected attach(socket: Socket): void {
     socket.on("data", (data: Buffer) => this.receive(data));
     this.isAttached = true;
+    // RFC 9113 §3.2 demands ALPN, but load balancers that only end TLS lack it. They get no call, and so no token, until
+    // their settings show that they speak HTTP/2.
+    this.isReady = !this.lacksAlpn;
+    this.pump();
     this.flush();
   }
 
-  protected begin(stream: Stream, path: string, timeout: number): void {
+  private begin(stream: Stream): void {
+    const { path, serverTimeout: timeout } = stream;
+    stream.id = this.nextId;
+    this.nextId += 2;
+    this.streams.set(stream.id, stream);
     let head = this.heads.get(path);
     if (head?.timeout !== timeout || head.token !== this.peers.token) {
-      head = { timeout, token: this.peers.token, block: encodeHeaders(this.headers(path, timeout)) };
+      head = { timeout, token: this.peers.token, block: encodeHeaders(this.headers(stream)) };
       this.heads.set(path, head);
     }
     // A table of size 0 fits whatever size the server allows (RFC 7541 §4.2).
@@ -88,26 +100,43 @@ export class FrameLink extends Link {
       this.write(kind, 0, stream.id, block.subarray(0, FRAME_BYTE_COUNT_MAX));
     }
     this.write(kind, END_HEADERS, stream.id, block);
-    if (!this.send(stream)) this.blocked.push(stream);
+  }
+
+  protected send(stream: Stream, byteCount: number): number {
+    const { request, sentCount } = stream;
+    const size = Math.min(stream.unsentCount, byteCount, FRAME_BYTE_COUNT_MAX, this.window, this.windowOf(stream));
+    if (size <= 0) return 0;
+    if (!stream.id) this.begin(stream);
+    this.window -= size;
+    stream.sentCount += size;
+    this.renew(stream);
+    const part = size === request.length ? request : request.subarray(sentCount, sentCount + size);
+    this.write(Frame.data, stream.unsentCount ? 0 : END_STREAM, stream.id, part);
     if (this.output.length >= BATCH_FRAME_COUNT) this.flush();
+    return size;
   }
 
-  /** Returns whether the windows had room for all of the request. */
-  private send(stream: Stream): boolean {
-    for (const { request } = stream; stream.sentCount < request.length; ) {
-      const start = stream.sentCount;
-      const end = Math.min(request.length, start + FRAME_BYTE_COUNT_MAX, start + this.window, this.streamWindow + stream.credit);
-      if (end <= start) return false;
-      this.window -= end - start;
-      stream.sentCount = end;
-      const part = end - start === request.length ? request : request.subarray(start, end);
-      this.write(Frame.data, end === request.length ? END_STREAM : 0, stream.id, part);
-    }
-    return true;
+  private windowOf(stream: Stream): number {
+    return this.streamWindow + stream.credit - stream.sentCount;
   }
 
-  protected reset(stream: Stream): void {
-    this.write(Frame.reset, 0, stream.id, word(CANCEL));
+  protected isBlocked(stream: Stream): boolean {
+    return this.windowOf(stream) <= 0;
+  }
+
+  protected release(stream: Stream, hasEnded: boolean): void {
+    this.streams.delete(stream.id);
+    if (!hasEnded) this.write(Frame.reset, 0, stream.id, word(CANCEL));
+  }
+
+  protected askForReceipt(): void {
+    this.write(Frame.settings, 0, 0, NOTHING);
+  }
+
+  /** RFC 9113 §6.8. The peer has begun no stream, so the last one is 0. */
+  protected sayGoodbye(): void {
+    const goAway = frame(Frame.goAway, 0, 0, Buffer.concat([word(0), word(this.errorCode)]));
+    if (this.isAttached && this.socket?.writable) this.socket.write(goAway);
   }
 
   protected ping(): void {
@@ -139,10 +168,11 @@ export class FrameLink extends Link {
         start = end;
       }
     } catch (error) {
+      this.errorCode ||= PROTOCOL_ERROR;
       this.close(`it does not speak HTTP/2 (${error}); check the port and the TLS settings`);
     }
     this.input = data.subarray(start);
-    this.blocked = this.blocked.filter((stream) => this.streams.has(stream.id) && !this.send(stream));
+    this.pump();
   }
 
   private take(kind: Frame, flags: number, id: number, body: Buffer): void {
@@ -170,39 +200,59 @@ export class FrameLink extends Link {
   private takeBlock(id: number, flags: number, block: Buffer): void {
     this.partial = flags & END_HEADERS ? undefined : { id, flags, block };
     const stream = this.streams.get(id);
-    if (this.partial || !stream) return;
+    if (this.partial) return;
     const key = block.toString("latin1");
     let fields = this.blocks.get(key);
     if (!fields) {
-      fields = decodeHeaders(block);
-      if (this.blocks.size >= CACHED_BLOCK_COUNT) this.blocks.clear();
-      if (block.length < 1_000) this.blocks.set(key, fields);
+      fields = decodeHeaders(block, this.table);
+      if (this.blocks.size >= CACHED_BLOCK_COUNT || this.table.entries.length) this.blocks.clear();
+      else if (block.length < 1_000) this.blocks.set(key, fields);
     }
-    this.takeFields(stream, fields, Boolean(flags & END_STREAM));
+    if (stream) this.takeFields(stream, fields, Boolean(flags & END_STREAM));
+  }
+
+  /** RFC 9113 §6.9. The error of a stream may end its connection, too (§5.4). */
+  private takeWindow(stream: Stream | undefined, increment: number): void {
+    if (!increment) throw new RangeError("a window grows by 0");
+    if (stream) stream.credit += increment;
+    else this.window += increment;
+    this.checkWindow(stream ? this.windowOf(stream) : this.window);
+  }
+
+  private checkWindow(byteCount: number): void {
+    if (byteCount <= WINDOW_BYTE_COUNT_MAX) return;
+    this.errorCode = FLOW_CONTROL_ERROR;
+    throw new RangeError("a window overflows");
+  }
+
+  private takeSettings(body: Buffer): void {
+    for (let at = 0; at < body.length; at += 6) {
+      const [name, value] = [body.readUInt16BE(at), body.readUInt32BE(at + 2)];
+      if (name === Setting.windowSize) this.streamWindow = value;
+      if (name === Setting.streamCount) this.peers.streamCountMax = Math.max(1, value);
+    }
+    this.checkWindow(this.streamWindow);
+    // The windows of open streams change by as much (RFC 9113 §6.9.2).
+    for (const stream of this.streams.values()) this.checkWindow(this.windowOf(stream));
+    this.write(Frame.settings, ACK, 0, NOTHING);
+    this.takeGreeting();
   }
 
   private takeControl(kind: Frame, flags: number, id: number, body: Buffer): void {
     const stream = this.streams.get(id);
-    if (kind === Frame.window && !id) {
-      this.window += body.readInt32BE() & STREAM_ID_MAX;
-    } else if (kind === Frame.window && stream) {
-      stream.credit += body.readInt32BE() & STREAM_ID_MAX;
+    if (kind === Frame.window && (stream || !id)) {
+      this.takeWindow(stream, body.readInt32BE() & WINDOW_BYTE_COUNT_MAX);
     } else if (kind === Frame.reset && stream) {
-      const reason = `it has reset the stream with the code ${body.readUInt32BE()}`;
-      // No reset answers a reset (RFC 9113 §5.4.2).
-      this.streams.delete(id);
-      this.fail(stream, "UNAVAILABLE", reason);
-    } else if (kind === Frame.settings && !(flags & ACK)) {
-      for (let at = 0; at < body.length; at += 6) {
-        const [name, value] = [body.readUInt16BE(at), body.readUInt32BE(at + 2)];
-        if (name === Setting.windowSize) this.streamWindow = value;
-        if (name === Setting.streamCount) this.peers.streamCountMax = Math.max(1, value);
-      }
-      this.write(Frame.settings, ACK, 0, NOTHING);
+      this.takeReset(stream, body.readUInt32BE());
+    } else if (kind === Frame.settings && flags & ACK) {
+      if (this.isAcknowledged) this.takeReceipt();
+      this.isAcknowledged = true;
+    } else if (kind === Frame.settings) {
+      this.takeSettings(body);
     } else if (kind === Frame.ping && !(flags & ACK)) {
       this.write(Frame.ping, ACK, 0, body);
     } else if (kind === Frame.goAway) {
-      this.takeGoAway(body.readInt32BE() & STREAM_ID_MAX, body.toString("latin1", 8));
+      this.takeGoAway(body.readInt32BE() & STREAM_ID_MAX, body.readUInt32BE(4), body.toString("utf8", 8));
     } else if (kind === Frame.push || kind === Frame.continuation) {
       throw new RangeError("a frame is out of place");
     }

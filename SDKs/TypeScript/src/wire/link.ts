@@ -1,53 +1,54 @@
-// What the transports share: one connection for unary calls of gRPC, its pings, and the deadlines.
+// What the transports share: one connection for unary calls of gRPC, its pings, and the order and the deadlines of its calls.
 
-import { randomInt } from "node:crypto";
-import { lookup } from "node:dns/promises";
-import { connect, isIP, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import * as querystring from "node:querystring";
-import * as tls from "node:tls";
-import type { Settings } from "./settings";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { TLSSocket } from "node:tls";
+import type { Peers } from "./peers";
+import { CODES, HTTP_CODES, RESET_CODES } from "./statuses";
+import { SMALL_BYTE_COUNT_MAX, Uplink } from "./uplink";
 
 // One answer of the server.
 const ANSWER_BYTE_COUNT_MAX = 128 << 20;
-// The pause between pings for servers that punish frequent ones.
-export const RARE_PING_MILLISECONDS = 30_000;
-// A server that has not answered a ping within this time is left.
-const PONG_MILLISECONDS_MAX = 1_500;
+// A ping waits behind uploads as long as a receipt does. It is given up to this much time for that.
+const PONG_DELAY_MILLISECONDS_MAX = 10_000;
 const TICK_MILLISECONDS = 250;
 export const STREAM_ID_MAX = 2 ** 31 - 1;
 export const WINDOW_BYTE_COUNT = 1 << 30;
-export const HEAD_BYTE_COUNT = 9;
+export const FRAME_BYTE_COUNT_MAX = 16_384;
 const PREFIX_BYTE_COUNT = 5;
-const CODES =
-  `OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEEDED NOT_FOUND ALREADY_EXISTS PERMISSION_DENIED RESOURCE_EXHAUSTED
-  FAILED_PRECONDITION ABORTED OUT_OF_RANGE UNIMPLEMENTED INTERNAL UNAVAILABLE DATA_LOSS UNAUTHENTICATED`.split(/\s+/);
-// gRPC, "HTTP to gRPC Status Code Mapping".
-const HTTP_CODES: Record<number, number> = { 400: 13, 401: 16, 403: 7, 404: 12, 429: 14, 502: 14, 503: 14, 504: 14 };
+/** In the place of a code: the connection has ended while the call waited behind other uploads. */
+export const UNSENT = "UNSENT";
 
 /** Gets `OK` and the answer, or another code and its message. It is called once, and never within `call`. */
 export type Done = (code: string, content: Buffer | string) => void;
 
-/** What the links of one channel share. */
-export class Peers {
-  token = "";
-  pingMilliseconds = 1_000;
-  streamCountMax = 100;
-  /** Spreads the clients over the addresses of one name. */
-  readonly offset = randomInt(1 << 16);
-
-  constructor(readonly settings: Settings) {}
-}
-
-export interface Stream {
-  id: number;
-  deadline: number;
-  done: Done;
-  request: Buffer;
-  sentCount: number;
+export class Stream {
+  /** It has none until it begins. */
+  id = 0;
+  deadline = 0;
+  sentCount = 0;
   /** What the server has added to the stream's window. */
-  credit: number;
-  pieces: Buffer[];
-  receivedCount: number;
+  credit = 0;
+  fields: Record<string, unknown> | undefined = undefined;
+  readonly pieces: Buffer[] = [];
+  receivedCount = 0;
+
+  constructor(
+    readonly path: string,
+    readonly request: Buffer,
+    readonly timeout: number,
+    readonly done: Done,
+  ) {}
+
+  get unsentCount(): number {
+    return this.request.length - this.sentCount;
+  }
+
+  /** 0 for a long request, because the server's deadline would count the time of the upload. */
+  get serverTimeout(): number {
+    return this.request.length > FRAME_BYTE_COUNT_MAX ? 0 : this.timeout;
+  }
 }
 
 export abstract class Link {
@@ -56,107 +57,169 @@ export abstract class Link {
   isClosed = false;
   nextId = 1;
   protected socket?: Socket;
-  protected readonly streams = new Map<number, Stream>();
-  private readonly address = this.peers.settings.addresses[this.turn % this.peers.settings.addresses.length];
+  /** Whether calls may begin. */
+  protected isReady = false;
+  /** Whether the peer has sent its settings. */
+  protected isGreeted = false;
+  protected lacksAlpn = false;
+  protected readonly calls = new Set<Stream>();
+  // The small and the large calls that have unsent bytes.
+  private readonly urgent = new Set<Stream>();
+  private readonly uploads = new Set<Stream>();
+  private readonly uplink = new Uplink();
+  private prefersShort = false;
+  /** What the peer's GOAWAY has said. */
+  private farewell = "";
   private readonly timer = setInterval(() => this.tick(), TICK_MILLISECONDS).unref();
   // Time is counted in ticks, because a blocked event loop says nothing about the server.
   private age = 0;
-  private heard = -1;
-  private pinged: number | undefined = Infinity;
+  private heard = 0;
+  private dialed = Infinity;
+  private pinged: number | undefined = undefined;
 
-  /** The turns go through the names, and then through the addresses of each. */
   constructor(
     protected readonly peers: Peers,
     private readonly turn: number,
+    delay: number,
   ) {
-    this.open().catch((error: Error) => this.close(error.message));
+    this.open(delay).catch((error: Error) => this.close(error.message));
   }
 
   protected abstract attach(socket: Socket): void;
-  protected abstract begin(stream: Stream, path: string, timeout: number): void;
-  protected abstract reset(stream: Stream): void;
+  /** Sends as many of these bytes as the transport takes at once, and returns their number. */
+  protected abstract send(stream: Stream, byteCount: number): number;
+  /** Whether the stream's own window is closed. */
+  protected abstract isBlocked(stream: Stream): boolean;
+  /** Forgets the stream, and resets it unless it has ended. */
+  protected abstract release(stream: Stream, hasEnded: boolean): void;
   protected abstract ping(): void;
+  /** By empty settings, which every peer acknowledges in order (RFC 9113 §6.5.3). gRPC's servers would punish so many pings. */
+  protected abstract askForReceipt(): void;
+  protected abstract sayGoodbye(): void;
 
-  private async open(): Promise<void> {
-    const { settings, offset } = this.peers;
-    const secureContext = await settings.secureContext();
-    const hosts = (await lookup(this.address.host, { all: true })).map((found) => found.address).sort();
+  private async open(delay: number): Promise<void> {
+    if (delay > 0) await sleep(delay);
+    const dial = await this.peers.dialer(this.turn);
     if (this.isClosed) return;
-    const target = {
-      host: hosts[(offset + Math.floor(this.turn / settings.addresses.length)) % hosts.length],
-      port: this.address.port,
-    };
-    const name = settings.serverName ?? this.address.host;
-    const checks: tls.ConnectionOptions = {
-      secureContext,
-      ALPNProtocols: ["h2"],
-      servername: isIP(name) ? undefined : name,
-      checkServerIdentity: (_, certificate) => tls.checkServerIdentity(name, certificate),
-    };
-    const socket: Socket = secureContext ? tls.connect({ ...target, ...checks }) : connect(target);
-    // The server's first frame has the time of a ping's answer, and a second more.
-    [this.socket, this.pinged] = [socket, this.age + 1_000];
+    const [socket, { usesTls }] = [dial(), this.peers.settings];
+    this.socket = socket;
+    this.dialed = this.age;
     socket.on("error", (error) => this.close(error.message));
-    socket.on("close", () => this.close(`the connection is lost${this.heard < 0 ? "; check the TLS settings" : ""}`));
-    socket.once(secureContext ? "secureConnect" : "connect", () => this.attach(socket.setNoDelay()));
+    socket.on("close", () => this.close(`the connection is lost${this.isGreeted ? "" : "; check the TLS settings"}`));
+    socket.once(usesTls ? "secureConnect" : "connect", () => {
+      const objection = usesTls && this.peers.objection(this.turn, socket as TLSSocket);
+      if (objection) this.close(objection);
+      this.lacksAlpn = usesTls && (socket as TLSSocket).alpnProtocol !== "h2";
+      if (!this.isClosed) this.attach(socket.setNoDelay());
+    });
   }
 
   close(reason = "the connection is closed"): void {
+    if (this.isClosed) return;
     [this.isOpen, this.isClosed] = [false, true];
     clearInterval(this.timer);
-    for (const stream of this.streams.values()) this.fail(stream, "UNAVAILABLE", reason);
+    const advice = this.lacksAlpn && !this.isGreeted ? "; it has not chosen h2 by ALPN, so enable HTTP/2 there" : "";
+    for (const stream of this.calls) this.turnAway(stream, reason + advice);
+    this.sayGoodbye();
     this.socket?.destroy();
   }
 
   private tick(): void {
+    const { peers, uplink } = this;
     this.age += TICK_MILLISECONDS;
-    if (!this.streams.size) {
+    if (!this.calls.size) {
       if (!this.isOpen) this.close();
+    } else if (!this.isGreeted) {
+      if (this.age - this.dialed >= peers.connectMilliseconds()) {
+        if (this.isOpen) peers.silentCount++;
+        this.close("it does not answer");
+      }
     } else if (this.pinged !== undefined) {
-      if (this.age - this.pinged >= PONG_MILLISECONDS_MAX) this.close("it does not answer");
-    } else if (this.age - this.heard >= this.peers.pingMilliseconds) {
+      const delay = uplink.due.length ? Math.min(uplink.delay, PONG_DELAY_MILLISECONDS_MAX) : 0;
+      if (this.age - this.pinged >= peers.pongMilliseconds + delay) this.close("it does not answer");
+    } else if (this.age - this.heard >= peers.pingMilliseconds) {
       this.pinged = this.age;
       this.ping();
     }
-    for (const stream of this.streams.values()) {
+    for (const stream of this.calls) {
       if (stream.deadline < this.age) this.fail(stream, "DEADLINE_EXCEEDED", "no answer before the deadline");
     }
   }
 
   hasRoom(): boolean {
-    return this.isOpen && this.streams.size < this.peers.streamCountMax;
+    return this.isOpen && this.calls.size < this.peers.streamCountMax;
   }
 
+  /** `timeout` does not run while the request or the answer makes progress. */
   call(path: string, message: Buffer, timeout: number, done: Done): Stream {
     const request = Buffer.allocUnsafe(PREFIX_BYTE_COUNT + message.length);
     request.set(message, request.writeUIntBE(message.length, 0, PREFIX_BYTE_COUNT));
-    const deadline = this.age + timeout + TICK_MILLISECONDS;
-    const stream: Stream = { id: this.nextId, deadline, done, request, sentCount: 0, credit: 0, pieces: [], receivedCount: 0 };
-    this.nextId += 2;
-    if (this.nextId > STREAM_ID_MAX) this.isOpen = false;
-    this.streams.set(stream.id, stream);
-    this.begin(stream, path, timeout);
+    const stream = new Stream(path, request, timeout, done);
+    this.renew(stream);
+    this.calls.add(stream);
+    if (this.nextId + 2 * this.calls.size > STREAM_ID_MAX) this.isOpen = false;
+    if (message.length > SMALL_BYTE_COUNT_MAX) {
+      this.uploads.add(stream);
+      this.pump();
+    } else if (!this.isReady || (this.send(stream, request.length) < request.length && this.calls.has(stream))) {
+      this.urgent.add(stream);
+    }
     return stream;
   }
 
-  cancel(stream: Stream): void {
-    if (this.streams.delete(stream.id)) this.reset(stream);
+  /** Sends what waits, as far as the windows and the pace allow. */
+  protected pump(): void {
+    if (!this.isReady || !(this.urgent.size || this.uploads.size)) return;
+    for (const stream of this.urgent) {
+      this.send(stream, stream.unsentCount);
+      if (!stream.unsentCount) this.urgent.delete(stream);
+    }
+    const [{ uplink, uploads }, now] = [this, performance.now()];
+    if (uplink.room(now)) {
+      // The oldest and the shortest take turns, so that neither a large result nor a workflow task starves.
+      this.prefersShort = !this.prefersShort;
+      for (const stream of this.prefersShort ? [...uploads].sort((a, b) => a.unsentCount - b.unsentCount) : uploads) {
+        for (let sent = 1; sent && uplink.room(now); ) {
+          sent = this.send(stream, uplink.room(now));
+          if (uplink.spend(sent, now)) this.askForReceipt();
+        }
+        if (!stream.unsentCount) uploads.delete(stream);
+      }
+    }
+    // The allowance may have shrunk below the bytes that no receipt will cover.
+    if (uplink.spend(0, now)) this.askForReceipt();
+  }
+
+  protected renew(stream: Stream): void {
+    stream.deadline = this.age + stream.timeout + TICK_MILLISECONDS;
+  }
+
+  cancel(stream: Stream, hasEnded = false): void {
+    if (!this.calls.delete(stream)) return;
+    if (stream.unsentCount) for (const waiting of [this.urgent, this.uploads]) waiting.delete(stream);
+    if (stream.id) this.release(stream, hasEnded || this.isClosed);
   }
 
   protected fail(stream: Stream, code: string, reason: string): void {
     this.cancel(stream);
-    process.nextTick(stream.done, code, `${this.address.authority}: ${reason}`);
+    process.nextTick(stream.done, code, `${this.peers.address(this.turn).authority}: ${reason}`);
   }
 
-  protected headers(path: string, timeout: number): Record<string, string> {
+  protected turnAway(stream: Stream, reason: string): void {
+    const wasQueued = !stream.id && this.uploads.has(stream) && this.uplink.roundTrip < Infinity;
+    this.fail(stream, wasQueued ? UNSENT : "UNAVAILABLE", reason + this.farewell);
+  }
+
+  protected headers({ path, serverTimeout }: Stream): Record<string, string> {
     return {
       ":method": "POST",
       ":scheme": this.peers.settings.usesTls ? "https" : "http",
       ":path": path,
-      ":authority": this.address.authority,
+      ":authority": this.peers.authority(this.turn),
+      ...(serverTimeout && { "grpc-timeout": `${Math.min(Math.round(serverTimeout), 99_999_999)}m` }),
       "content-type": "application/grpc",
       te: "trailers",
-      "grpc-timeout": `${Math.min(Math.round(timeout), 99_999_999)}m`,
+      "user-agent": "raftoral-typescript",
       "supported-features": "follows-next-run-id",
       ...(this.peers.token && { authorization: `Bearer ${this.peers.token}` }),
     };
@@ -167,26 +230,43 @@ export abstract class Link {
     this.pinged = undefined;
   }
 
+  protected takeGreeting(): void {
+    if (!this.isGreeted && this.age - this.dialed < this.peers.pongMilliseconds) this.peers.silentCount = 0;
+    this.isReady = this.isGreeted = true;
+  }
+
+  protected takeReceipt(): void {
+    if (!this.uplink.due.length) return;
+    this.uplink.confirm(performance.now());
+    // An upload whose own window is closed waits for the server, and not for its turn.
+    for (const stream of this.uploads) if (!this.isBlocked(stream)) this.renew(stream);
+  }
+
   protected takeData(stream: Stream, piece: Buffer, isLast: boolean): void {
     stream.pieces.push(piece);
     // A tiny piece takes more memory than its bytes.
     stream.receivedCount += Math.max(piece.length, 128);
-    if (isLast || stream.receivedCount > ANSWER_BYTE_COUNT_MAX)
-      this.fail(stream, "INTERNAL", "the answer is too long, or ends without a status");
+    if (stream.receivedCount > ANSWER_BYTE_COUNT_MAX) this.fail(stream, "INTERNAL", "the answer is too long");
+    else if (isLast) this.finish(stream, true);
+    else if (piece.length) this.renew(stream);
   }
 
   protected takeFields(stream: Stream, fields: Record<string, unknown>, isLast: boolean): void {
-    const status = fields["grpc-status"];
-    if (status === undefined || !isLast) {
+    stream.fields = fields;
+    if (isLast || (fields["grpc-status"] ?? "0") !== "0" || Number(fields[":status"]) > 200) this.finish(stream, isLast);
+  }
+
+  protected finish(stream: Stream, hasEnded: boolean): void {
+    this.cancel(stream, hasEnded && !stream.unsentCount);
+    const { fields = {}, pieces } = stream;
+    const [status, data] = [fields["grpc-status"], Buffer.concat(pieces)];
+    // The status of HTTP counts only without one of gRPC, wherever a proxy has put that.
+    if (status === undefined) {
       const http = Number(fields[":status"] ?? 200);
-      if (http > 200 || isLast)
-        this.fail(stream, CODES[HTTP_CODES[http] ?? 2], `it answers HTTP ${http} without a status of gRPC`);
-      return;
-    }
-    if (stream.sentCount < stream.request.length) this.reset(stream);
-    this.streams.delete(stream.id);
-    const data = Buffer.concat(stream.pieces);
-    if (status !== "0") {
+      const isCutOff = http === 200 && pieces.length && String(fields["content-type"]).startsWith("application/grpc");
+      if (isCutOff) this.fail(stream, "INTERNAL", "the answer is cut off before its status");
+      else this.fail(stream, CODES[HTTP_CODES[http] ?? 2], `it answers HTTP ${http} without a status of gRPC`);
+    } else if (status !== "0") {
       stream.done(CODES[Number(status) || 2] ?? "UNKNOWN", querystring.unescape(String(fields["grpc-message"] ?? "")));
     } else if (data.length < PREFIX_BYTE_COUNT || data.readUIntBE(0, PREFIX_BYTE_COUNT) !== data.length - PREFIX_BYTE_COUNT) {
       stream.done("INTERNAL", "the answer is not one whole, uncompressed message");
@@ -195,12 +275,19 @@ export abstract class Link {
     }
   }
 
-  protected takeGoAway(lastId: number, reason: string): void {
+  protected takeReset(stream: Stream, code: number): void {
+    // No reset answers a reset (RFC 9113 §5.4.2).
+    this.cancel(stream, true);
+    const status = RESET_CODES[code] ?? "INTERNAL";
+    // A server cancels a call at its deadline, which the ticks know only roughly.
+    const isLate = status === "CANCELLED" && this.age + 3 * TICK_MILLISECONDS >= stream.deadline;
+    this.fail(stream, isLate ? "DEADLINE_EXCEEDED" : status, `it has reset the stream with the code ${code}`);
+  }
+
+  protected takeGoAway(lastId: number, code: number, text: string): void {
     this.isOpen = false;
-    if (reason === "too_many_pings")
-      this.peers.pingMilliseconds = Math.max(RARE_PING_MILLISECONDS, 2 * this.peers.pingMilliseconds);
-    for (const stream of this.streams.values()) {
-      if (stream.id > lastId) this.fail(stream, "UNAVAILABLE", "it takes no further calls");
-    }
+    this.farewell = ` (GOAWAY with the code ${code} and the text ${JSON.stringify(text.slice(0, 200))})`;
+    if (text === "too_many_pings") this.peers.slowPings();
+    for (const stream of this.calls) if (!stream.id || stream.id > lastId) this.turnAway(stream, "it takes no further calls");
   }
 }

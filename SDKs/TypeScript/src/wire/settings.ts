@@ -5,8 +5,8 @@ import { createSecureContext, type SecureContext } from "node:tls";
 import { TextDecoder } from "node:util";
 import { UsageError } from "../errors";
 import type { Codec, ConnectOptions, Logger } from "../options";
-import type { Tracing } from "../tracing";
 import { milliseconds } from "./durations";
+import type { Tracing } from "./traces";
 
 export const CONNECT_OPTIONS =
   "namespace tls tlsCa tlsCert tlsKey tlsServerName token tokenFile codec transport timeout tracing logger".split(" ");

@@ -1,0 +1,54 @@
+// Finds runs, and follows them through continue-as-new, resets and repairs.
+
+import { UsageError } from "../errors";
+import * as api from "../wire/schema";
+import { type Client, codeOf } from "./client";
+
+/** Returns nothing if there is none, or if the caller may start runs but not read them. */
+export async function findRun(client: Client, id: string, runId = ""): Promise<api.WorkflowExecutionInfo | undefined> {
+  try {
+    return (await client.describe(id, runId)).workflowExecutionInfo;
+  } catch (error) {
+    if (!["NOT_FOUND", "PERMISSION_DENIED"].includes(codeOf(error))) throw error;
+  }
+}
+
+/** Refuses the run of another function. A Temporal workflow may continue as another, so its first run counts, too. */
+export async function checkOwner(
+  client: Client,
+  { name, queue }: { name: string; queue: string },
+  run: api.WorkflowExecutionInfo,
+  remedy: string,
+): Promise<void> {
+  const { workflowId } = run.execution;
+  const fits = (one?: api.WorkflowExecutionInfo): boolean => one?.type.name === name && one.taskQueue === queue;
+  if (fits(run) || fits(await findRun(client, workflowId, run.firstRunId))) return;
+  throw new UsageError(
+    `the id '${workflowId}' belongs to a run of '${run.type.name}' in the queue '${run.taskQueue}', ` +
+      `and not of '${name}' in '${queue}': ${remedy}`,
+  );
+}
+
+export function nextRunId(last: api.HistoryEvent): string {
+  return Object.values(last).find((part) => part.newExecutionRunId)?.newExecutionRunId ?? "";
+}
+
+/** The run that continues after this last event, if any. */
+export async function successor(client: Client, id: string, runId: string, last: api.HistoryEvent): Promise<string> {
+  const following = nextRunId(last);
+  if (following || last.eventType === api.EventType.WORKFLOW_EXECUTION_COMPLETED) return following;
+  const described = await client.describe(id, runId);
+  // Without a run id the event may be of an earlier run, so the caller reads that of this one.
+  return runId ? described.workflowExtendedInfo.resetRunId : described.workflowExecutionInfo.execution.runId;
+}
+
+/** Waits for the end of the run and of all its successors. */
+export async function lastEvent(client: Client, id: string, runId: string, signal?: AbortSignal): Promise<api.HistoryEvent> {
+  const closing = { waitNewEvent: true, historyEventFilterType: api.HistoryEventFilterType.CLOSE_EVENT };
+  for (;;) {
+    const [last] = await client.history({ execution: { workflowId: id, runId }, ...closing }, signal);
+    if (!last) continue;
+    runId = await successor(client, id, runId, last);
+    if (!runId) return last;
+  }
+}

@@ -15,10 +15,10 @@ from .._wire import values
 from .._wire.codec import KEYS_HEADER, SIGNALS_HEADER, TRACE_HEADER
 from .._wire.failures import failure_of
 from .._wire.messages import Message, Payloads, command, duration, enum_value, message_type
+from .._wire.rules import FORMAT_1
 from .ids import StepIDs
 from .loop import IO_REMEDY, Future, RunLoop, Task, scopes
 from .operations import Operation, Timer
-from .rules import Rules
 from .updates import Updates
 
 if TYPE_CHECKING:
@@ -55,7 +55,7 @@ class Run(RunLoop):
     queue: str
     # A copy only answers queries and supplies the bodies of steps.
     is_copy = False
-    rules = Rules(1, False)
+    rules = FORMAT_1
     # The attempts that use its closures.
     hold_count = 0
     is_eviction_due = False

@@ -2,47 +2,61 @@
 
 import contextvars
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any, NoReturn, Protocol
 
 from .._errors import UsageError
 from .._replay.operations import Step
-
-if TYPE_CHECKING:
-    from .execution import Execution
+from .._wire import schema as pb
 
 
-def _key(step: Step) -> str:
-    if not step.has_key:
-        raise UsageError(
-            f"{step.id} has no safe key, because its number depends on which of several results came first: "
-            f"name each such step, as in {'undo' if step.compensation else 'ctx'}.options(name=f'{step.name}-{{item.id}}')"
-        )
-    return step.run.key(step.id)
+class _Execution(Protocol):
+    step: Step
+    task: pb.PollActivityTaskQueueResponse
+    unknown_key: UsageError | None
+
+    @property
+    def abortion(self) -> str | None: ...
+    def emit(self, value: object) -> None: ...
 
 
 class Attempt:
     """One execution of a step."""
 
-    def __init__(self, execution: "Execution") -> None:
+    def __init__(self, execution: _Execution) -> None:
         self._execution = execution
+
+    def _key(self, step: Step) -> str:
+        if not step.has_key:
+            self._lack_key(
+                f"{step.id} has no safe key, because its number depends on which of several results came first: "
+                f"name each such step, as in {'undo' if step.compensation else 'ctx'}.options(name=f'{step.name}-{{item.id}}')"
+            )
+        return step.run.key(step.id)
+
+    def _lack_key(self, message: str) -> NoReturn:
+        """A compensation then pauses, even if it catches the error, because its step would otherwise stay in effect."""
+        error = UsageError(message)
+        if self._execution.step.compensation:
+            self._execution.unknown_key = error
+        raise error
 
     @property
     def key(self) -> str:
         """The idempotency key. It is the same for all attempts of the step, also after a repair."""
-        return _key(self._execution.step)
+        return self._key(self._execution.step)
 
     @property
     def undone_key(self) -> str | None:
         """In a compensation, the key of the step that followed its `undo`. None: that step was never begun."""
         step = self._execution.step
         if step.compensation and step.compensation.is_unclear:
-            raise UsageError(step.compensation.complaint())
-        return _key(step.compensation.undone) if step.compensation and step.compensation.undone else None
+            self._lack_key(step.compensation.complaint())
+        return self._key(step.compensation.undone) if step.compensation and step.compensation.undone else None
 
     @property
     def number(self) -> int:
         """It counts from 1."""
-        return int(self._execution.task.attempt)
+        return self._execution.task.attempt
 
     @property
     def name(self) -> str:

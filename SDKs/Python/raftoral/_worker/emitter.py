@@ -4,15 +4,13 @@ import asyncio
 import collections
 import contextlib
 import threading
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
+from .._client.client import Client
 from .._errors import CallError, UsageError, log
-from .._replay.events import STREAM_SIGNAL
+from .._wire import schema as pb
 from .._wire import values
-from .._wire.messages import Payloads
-
-if TYPE_CHECKING:
-    from .execution import Execution
+from .._wire.names import STREAM_SIGNAL
 
 BATCH_SECONDS = 0.1
 # One batch, and so one value.
@@ -24,13 +22,13 @@ _FOREIGN_SHARE_MAX = 0.5
 
 
 class Emitter:
-    def __init__(self, execution: "Execution") -> None:
-        self.execution, self.client = execution, execution.worker.client
+    def __init__(self, client: Client, task: pb.PollActivityTaskQueueResponse, is_aborted: Callable[[], bool]) -> None:
+        self.client, self.task, self.is_aborted = client, task, is_aborted
         self.lock, self.is_finished = threading.Lock(), asyncio.Event()
         self.unsent: collections.deque[bytes] = collections.deque()
         self.byte_count = self.sequence = 0
         self.is_truncated = False
-        self.sending = asyncio.run_coroutine_threadsafe(self.send_all(), execution.worker.loop)
+        self.sending = asyncio.run_coroutine_threadsafe(self.send_all(), client.channel.loop)
 
     def add(self, value: bytes) -> None:
         if len(value) > BATCH_BYTE_COUNT_MAX:
@@ -57,7 +55,7 @@ class Emitter:
     async def send_all(self) -> None:
         """A stream that fails never fails its step."""
         try:
-            while self.unsent or not (self.is_finished.is_set() or self.is_truncated or self.execution.runner is None):
+            while self.unsent or not (self.is_finished.is_set() or self.is_truncated or self.client.channel.is_closed):
                 if self.byte_count < BATCH_BYTE_COUNT_MAX:
                     with contextlib.suppress(TimeoutError):
                         await asyncio.wait_for(self.is_finished.wait(), BATCH_SECONDS)
@@ -65,14 +63,14 @@ class Emitter:
                     await self.send(self.take_batch())
         except Exception as error:  # noqa: BLE001
             self.is_truncated = True
-            if not self.execution.abortion:
-                log.warning("the stream of %s is truncated: %s", self.execution.step_id, error)
+            if not self.is_aborted():
+                log.warning("the stream of %s is truncated: %s", self.task.activity_id, error)
         if self.is_truncated:
             with contextlib.suppress(CallError):
                 await self.send(None)
 
     async def send(self, content: bytes | None) -> None:
-        task, client, batch = self.execution.task, self.client, Payloads()
+        task, client, batch = self.task, self.client, pb.Payloads()
         self.sequence += 1
         label = {
             "step": task.activity_id,
@@ -86,13 +84,14 @@ class Emitter:
         if not client.limits.takes_streams and self.sequence == 1:
             await client.learn_limits()
         if client.limits.takes_streams:
-            await client.ask("RecordActivityTaskHeartbeat", task_token=task.task_token, details=batch)
+            heartbeat = pb.RecordActivityTaskHeartbeatRequest(task_token=task.task_token, details=batch)
+            await client.call(pb.RecordActivityTaskHeartbeat, heartbeat)
             return
+        run = task.workflow_execution
         if content and self.sequence % 10 == 1:
-            info = (await client.ask("DescribeWorkflowExecution", execution=task.workflow_execution)).workflow_execution_info
+            info = (await client.describe(run.workflow_id, run.run_id)).workflow_execution_info
             share = max(info.history_length / client.limits.history_events, info.history_size_bytes / client.limits.history_bytes)
             if share > _FOREIGN_SHARE_MAX:
                 raise UsageError("the history has no room for it")
-        await client.ask(
-            "SignalWorkflowExecution", workflow_execution=task.workflow_execution, signal_name=STREAM_SIGNAL, input=batch
-        )
+        signal = pb.SignalWorkflowExecutionRequest(workflow_execution=run, signal_name=STREAM_SIGNAL, input=batch)
+        await client.call(pb.SignalWorkflowExecution, signal)

@@ -1,38 +1,53 @@
-"""One attempt: it runs the body, renews the lease, and reports the outcome."""
+"""One attempt: it runs the body within its timeout and its lease, and reports the outcome."""
 
 import asyncio
 import functools
 import inspect
+import math
 import threading
-from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Any, Literal
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any, Literal, Protocol
 
+from .._client.client import Client
 from .._errors import CallError, UsageError, log
 from .._replay.operations import Step
+from .._wire import schema as pb
 from .._wire import values
-from .._wire.failures import Failure, ending, new_failure
-from .._wire.messages import Message, Method, enum_value, method
-from .attempt import Attempt, current
+from .._wire.failures import ending, new_failure
+from . import reports
+from .attempt import Attempt, Middleware, current
 from .emitter import Emitter
+from .lease import Lease
+from .threads import Threads
 
-if TYPE_CHECKING:
-    from .steps import Steps
-
-_COMPLETED, _FAILED, _CANCELLED = (method(f"RespondActivityTask{name}") for name in ("Completed", "Failed", "Canceled"))
-_HEARTBEAT = method("RecordActivityTaskHeartbeat")
-_START_TO_CLOSE = enum_value("TIMEOUT_TYPE_START_TO_CLOSE")
 _REASONS = {
     "lost": "the attempt has lost its lease",
     "timeout": "the attempt has timed out",
     "shutdown": "the worker has shut down",
-    "late": "the worker could not begin the attempt within its timeout",
+    "late": "the worker could not begin the attempt in time",
 }
-# The server does not count an attempt whose failure has this source.
-_UNBEGUN_SOURCE = "raftoral/not-begun"
-# An attempt that still waits this long before its timeout is given back, while the server still takes it.
+# With this entry in its retry policy, the server leaves the timeout of an attempt to the worker.
+_OWN_TIMEOUT_ENTRY = "RaftoralOnTimeout:wait"
+# Any other attempt that still waits this long before its timeout is given back, while the server still takes it.
 _RETURN_SECONDS = 1
+# A thread cannot be stopped. After the grace of a shutdown, its attempt is reported without it this much later.
+ABORT_SECONDS = 1
 Abortion = Literal["cancelled", "lost", "timeout", "shutdown", "late"]
 _emitter_lock = threading.Lock()
+
+
+class Pool(Protocol):
+    """What an attempt needs of the pool in which it runs."""
+
+    client: Client
+    threads: Threads
+    middleware: Sequence[Middleware]
+    # Unlike tracing, the user's middleware may act.
+    has_user_middleware: bool
+
+    def free_thread(self, execution: "Execution") -> None: ...
+    def vacate(self, execution: "Execution") -> None: ...
+    def forget(self, execution: "Execution") -> None: ...
 
 
 class Execution:
@@ -40,160 +55,175 @@ class Execution:
     abortion: Abortion | None = None
     runner: asyncio.Task[None] | None = None
     emitter: Emitter | None = None
-    is_in_body = is_renewing = is_lost = is_reported = False
-    # Whether the body or a middleware may have begun.
-    has_begun = False
+    # What a compensation has met that needs a key which nobody knows.
+    unknown_key: UsageError | None = None
+    # When the body or a middleware began.
+    began: float | None = None
+    abandon_at = math.inf
+    is_in_body = has_returned = is_reported = is_delivered = False
 
-    def __init__(self, steps: "Steps", task: Message, sent: float) -> None:
-        self.steps, self.worker, self.task, self.step_id = steps, steps.worker, task, task.activity_id
-        self.lease = task.heartbeat_timeout.seconds + task.heartbeat_timeout.nanos / 1e9 or self.worker.lease
-        # The lease has begun no earlier than `confirmed`.
-        self.confirmed, self.arrived = sent, self.worker.loop.time()
+    def __init__(self, pool: Pool, lease: Lease) -> None:
+        self.pool, self.lease, self.task = pool, lease, lease.task
+        self.loop = pool.client.channel.loop
+        self.arrived = self.loop.time()
 
-    def request(self, how: Method, **fields: Any) -> Message:
-        return how.request(task_token=self.task.task_token, **self.worker.sender, **fields)
+    def __str__(self) -> str:
+        return f"attempt {self.task.attempt} of {self.task.activity_id} in {self.task.workflow_execution.workflow_id!r}"
 
-    def found(self, step: Step | BaseException) -> None:
-        if self.is_reported:
-            return None
-        if isinstance(step, Step):
-            self.step = step
-            return self.steps.enqueue(self)
-        # Another worker, or this one after a rollback, may have the right code.
-        failure = new_failure(step)
+    @functools.cached_property
+    def timeout(self) -> float:
+        return self.task.start_to_close_timeout.ToNanoseconds() / 1e9 or math.inf
+
+    @functools.cached_property
+    def has_own_timeout(self) -> bool:
+        """Then only the body counts, and neither a wait before it nor the upload after it."""
+        return _OWN_TIMEOUT_ENTRY in self.task.retry_policy.non_retryable_error_types
+
+    def give_back(self, error: BaseException) -> None:
+        """Another worker, or this one after a rollback, may have the right code."""
+        failure = reports.without_payloads(new_failure(error))
         failure.application_failure_info.non_retryable = False
-        self.report(_FAILED, self.request(_FAILED, failure=failure))
+        self.report(reports.Failed(failure=failure))
 
     def begin(self) -> None:
-        self.runner = self.worker.loop.create_task(self.run(), context=self.worker.channel.context.copy())
+        self.runner = self.loop.create_task(self.run(), context=self.step.context_over(self.pool.client.channel.context))
 
     async def run(self) -> None:
         try:
-            how, request = await self.outcome()
+            report = await self.outcome()
             if self.emitter:
                 await self.emitter.finish()
-            if self.worker.client.settings.codec:
-                await self.worker.channel.encode(request)
-            if how is _COMPLETED:
-                values.check_size(request.result, "the result", self.worker.client.limits.payload_bytes)
-        except Exception as error:  # noqa: BLE001
-            how, request = self.failure(error)
-            # They have not passed the codec.
-            request.failure.ClearField("cause")
-            request.failure.application_failure_info.ClearField("details")
+            self.report(report)
         finally:
             self.runner = None
-            self.steps.running_count -= 1
-        self.report(how, request)
-        self.steps.begin_waiting()
+            self.pool.vacate(self)
+            if self.is_delivered or not self.is_reported:
+                self.pool.forget(self)
 
-    async def outcome(self) -> tuple[Method, Message]:
+    async def outcome(self) -> reports.Report:
         # A task that has been under way for long may belong to another worker by now.
-        while not self.abortion and self.worker.loop.time() - self.confirmed > self.lease * 2 / 3:
+        while not self.abortion and self.loop.time() - self.lease.confirmed > self.lease.seconds * 2 / 3:
             await asyncio.sleep(0.02)
+        if self.abortion:
+            return self.aborted(self.abortion)
         current.set(attempt := Attempt(self))
         call: Callable[[], Awaitable[Any]] = self.call_body
-        for wrapper in reversed(self.steps.middleware):
+        for wrapper in reversed(self.pool.middleware):
             call = functools.partial(wrapper, attempt, call)
+        if self.pool.has_user_middleware:
+            self.began = self.loop.time()
+        self.is_in_body = True
+        result, error = None, None
         try:
-            if self.abortion:
-                raise asyncio.CancelledError
-            self.is_in_body = True
-            self.has_begun = self.worker.has_middleware
-            result, request = await call(), self.request(_COMPLETED)
+            result = await call()
         except (KeyboardInterrupt, SystemExit, GeneratorExit):
             raise
-        except BaseException as error:  # noqa: BLE001
-            return self.aborted(self.abortion) if self.abortion else self.failure(error)
-        finally:
-            self.is_in_body = False
-        # Nobody reads the result of a compensation.
-        values.put(None if self.step.compensation else result, request.result.payloads.add())
-        return _COMPLETED, request
+        except BaseException as raised:  # noqa: BLE001
+            error = raised
+        self.is_in_body = False
+        self.has_returned = True
+        if self.unknown_key:
+            return reports.pause(self.task, "UnknownKey", str(self.unknown_key))
+        if self.abortion and (error is not None or self.is_reported):
+            return self.aborted(self.abortion)
+        if error is None:
+            return await reports.of_result(self.pool.client, self.task, self.step, result)
+        (log.error if isinstance(error, UsageError) else log.warning)("%s has failed", str(self), exc_info=error)
+        return await reports.of_error(self.pool.client, self.step, error)
 
     def call_body(self) -> Awaitable[Any]:
         body, args, kwargs = self.step.call
         call: Callable[[], Awaitable[Any]] = functools.partial(body, *args, **kwargs)
         if not inspect.iscoroutinefunction(body):
             return self.call_in_thread(call)
-        self.note_begin()
+        self.began = self.began or self.loop.time()
         return call()
 
-    def note_begin(self) -> None:
-        self.has_begun = True
-
     async def call_in_thread(self, body: Callable[[], Any]) -> Any:
-        result = await self.steps.threads.run(body, self.note_begin)
+        def timed() -> Any:
+            # Beside busy threads, the event loop hears of the start and the end much later.
+            self.began = self.began or self.loop.time()
+            result = body()
+            self.has_returned = not (self.pool.has_user_middleware or inspect.isawaitable(result))
+            return result
+
+        result = await self.pool.threads.run(timed)
         if not inspect.isawaitable(result):
             return result
+        self.pool.free_thread(self)
         task = asyncio.ensure_future(result)
         if self.abortion:
             task.cancel()
         return await task
 
-    def failure(self, error: BaseException) -> tuple[Method, Message]:
-        write = log.error if isinstance(error, UsageError) else log.warning
-        write("attempt %d of %s in %r has failed", self.task.attempt, self.step_id, self.step.run.workflow_id, exc_info=error)
-        return _FAILED, self.request(_FAILED, failure=new_failure(error))
-
-    def aborted(self, reason: Abortion) -> tuple[Method, Message]:
+    def aborted(self, reason: Abortion) -> reports.Report:
         if reason == "cancelled":
-            return _CANCELLED, self.request(_CANCELLED)
-        if reason == "timeout" and self.has_begun and self.step.is_bound:
-            # The server has left this timeout to the worker.
-            failure = Failure(message=_REASONS[reason], timeout_failure_info={"timeout_type": _START_TO_CLOSE})
-            return _FAILED, self.request(_FAILED, failure=failure)
-        return _FAILED, self.request(_FAILED, failure=ending("Aborted", _REASONS[reason]))
+            return reports.Cancelled()
+        if reason == "timeout" and self.has_own_timeout:
+            info = pb.TimeoutFailureInfo(timeout_type=pb.TIMEOUT_TYPE_START_TO_CLOSE)
+            return reports.Failed(failure=pb.Failure(message=_REASONS[reason], timeout_failure_info=info))
+        return reports.Failed(failure=ending("Aborted", _REASONS[reason]))
 
-    def report(self, how: Method, request: Message) -> None:
+    def report(self, report: reports.Report) -> None:
+        """Only the first report counts."""
+        if self.is_reported:
+            return
         self.is_reported = True
-        if how is _FAILED and not self.has_begun:
-            request.failure.source = _UNBEGUN_SOURCE
-        self.worker.channel.send(how, request.SerializeToString(), self.reported)
+        # An attempt that is abandoned has a thread, which may be just about to begin.
+        if self.began is None and not self.is_in_body and isinstance(report, reports.Failed):
+            report.failure.source = reports.UNBEGUN_SOURCE
+        reports.Delivery(self.lease, report, self.delivered).send()
 
-    def reported(self, error: CallError | None, _: Message) -> None:
-        self.steps.forget(self)
+    def delivered(self, error: CallError | None) -> None:
+        self.is_delivered = True
+        if not self.runner:
+            self.pool.forget(self)
         if error and not self.abortion:
-            log.warning(
-                "the outcome of %s in %r may not be recorded: %s", self.step_id, self.task.workflow_execution.workflow_id, error
-            )
+            log.warning("the outcome of %s may not be recorded: %s", str(self), error)
 
     def emit(self, value: object) -> None:
         with _emitter_lock:
-            self.emitter = self.emitter or Emitter(self)
+            if not self.is_in_body:
+                return
+            self.emitter = self.emitter or Emitter(self.pool.client, self.task, lambda: self.abortion is not None)
         self.emitter.add(values.to_json(value))
 
     def abort(self, reason: Abortion) -> None:
-        if not self.abortion:
-            self.abortion = reason
-            if self.runner and self.is_in_body:
-                self.runner.cancel()
-            elif not self.runner and not self.is_reported:
-                # Its slot or its history may come only after the worker has gone.
-                self.steps.dequeue(self)
-                self.report(*self.aborted(reason))
+        # A cancelled or bound body may still act, so a compensation has to wait for its end or for its lease.
+        if reason == "shutdown" and self.is_in_body and not self.step.is_bound and self.abortion != "cancelled":
+            self.abandon_at = min(self.abandon_at, self.loop.time() + ABORT_SECONDS)
+        if self.abortion:
+            return
+        self.abortion = reason
+        if self.runner and self.is_in_body:
+            self.runner.cancel()
+        elif not self.runner and not self.is_reported:
+            # Its slot or its history may come only after the worker has gone.
+            self.report(self.aborted(reason))
+            self.pool.vacate(self)
 
-    def tick(self, now: float) -> None:
-        timeout = self.task.start_to_close_timeout.ToNanoseconds() / 1e9 or float("inf")
-        if now - self.arrived > timeout + 0.1:
+    def tick(self, now: float, is_starved: bool) -> None:
+        """A starved event loop cannot tell whether a lease has ended, unless the server says so."""
+        if self.is_delivered:
+            return
+        if not self.has_returned and not self.is_reported:
+            self.check_timeout(now)
+            if now - max(self.lease.confirmed, 0 if self.is_in_body else self.arrived) > self.lease.seconds and not is_starved:
+                self.abort("lost")
+            if now > self.abandon_at:
+                self.report(self.aborted("shutdown"))
+        self.lease.renew_if_due(now, self.abort)
+
+    def check_timeout(self, now: float) -> None:
+        waited, timeout = now - self.arrived, self.timeout
+        if waited <= max(timeout - _RETURN_SECONDS, timeout / 2):
+            return
+        if self.has_own_timeout:
+            if self.began is not None and now - self.began > timeout:
+                self.abort("timeout")
+                if not self.step.is_bound:
+                    self.report(self.aborted("timeout"))
+        elif waited > timeout + 0.1:
             self.abort("timeout")
-        is_late = not self.has_begun and now - self.arrived > max(timeout - _RETURN_SECONDS, timeout / 2)
-        if is_late and self.worker.client.limits.pauses_steps:
+        elif self.began is None and self.pool.client.limits.pauses_steps:
             self.abort("late")
-        if now - max(self.confirmed, 0 if self.is_in_body else self.arrived) > self.lease:
-            self.abort("lost")
-        if now - self.confirmed >= self.lease / 3 and not self.is_renewing and not self.is_lost:
-            self.is_renewing = True
-            data = self.request(_HEARTBEAT).SerializeToString()
-            self.worker.channel.send(_HEARTBEAT, data, functools.partial(self.renewed, now), self.lease / 3, 0)
-
-    def renewed(self, sent: float, error: CallError | None, answer: Message) -> None:
-        self.is_renewing = False
-        if error:
-            self.is_lost = error.code in ("NOT_FOUND", "INVALID_ARGUMENT")
-        else:
-            self.confirmed = max(self.confirmed, sent)
-            if answer.cancel_requested:
-                self.abort("cancelled")
-        if self.is_lost or answer and answer.activity_reset:
-            self.abort("lost")

@@ -1,69 +1,206 @@
-"""The attempts of a worker, and their slots."""
+"""The attempts of a worker. It asks only for those that it can begin, so all others stay in their queues, in their order.
 
-import collections
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
+An attempt comes by a poll, or with the answer to the workflow task that has scheduled it. Both claim their room beforehand.
+"""
 
+import functools
+import inspect
+from collections.abc import Callable, Iterable, Sequence
+
+from .._client.client import Client
 from .._replay.operations import Step
-from .._wire.messages import Message
+from .._wire import schema as pb
 from .attempt import Middleware
 from .execution import Execution
+from .keeper import Keeper
+from .lease import Lease
+from .polls import Poller, Polls, share
 from .threads import Threads
 
-if TYPE_CHECKING:
-    from .worker import Worker
+# Idle queues share their last room, so their polls can bring too much. After this wait, such an attempt is given back.
+SURPLUS_SECONDS_MAX = 5
+
+Task = pb.PollActivityTaskQueueResponse
+FindStep = Callable[[Task, Callable[[Step | BaseException], None]], None]
+
+
+def _needs_thread(step: Step) -> bool:
+    return not inspect.iscoroutinefunction(step.call[0])
 
 
 class Steps:
-    def __init__(self, worker: "Worker", slot_count: int, thread_count: int, middleware: Sequence[Middleware]) -> None:
-        self.worker, self.slot_count, self.middleware = worker, slot_count, middleware
-        self.threads = Threads(thread_count)
-        # Each until its outcome is reported.
-        self.attempts: set[Execution] = set()
-        # Open polls can bring more than there are slots. These keep their leases while they wait.
-        self.waiting: collections.deque[Execution] = collections.deque()
-        self.running_count = self.reserved_count = 0
+    def __init__(
+        self, worker: Poller, find_step: FindStep, slot_count: int, thread_count: int, middleware: Sequence[Middleware]
+    ) -> None:
+        self.worker, self.find_step = worker, find_step
+        self.client: Client = worker.client
+        self.slot_count, self.thread_count = slot_count, thread_count
+        self.has_user_middleware = bool(middleware)
+        self.middleware: Sequence[Middleware] = list(middleware)
+        if self.client.settings.is_tracing:
+            from .tracing import trace_attempt
 
-    def free_count(self) -> int:
-        return self.slot_count - len(self.attempts) - self.reserved_count
+            self.middleware = [trace_attempt, *middleware]
+        self.threads = Threads(thread_count)
+        self.keeper = Keeper(self.client, worker.lease)
+        # Each until its body has ended and its outcome is delivered.
+        self.attempts: set[Execution] = set()
+        # Those whose steps a replay has yet to find.
+        self.unknown: set[Execution] = set()
+        # Those without room, with the time at which they are given back.
+        self.surplus: dict[Execution, float] = {}
+        self.running: set[Execution] = set()
+        self.in_threads: set[Execution] = set()
+        self.reserved: set[Step] = set()
+        self.reserved_threads: set[Step] = set()
+        self.polls = {
+            name: Polls(worker, pb.PollActivityTaskQueue, {"name": name}, self.take, self.poll) for name in worker.queues
+        }
+        # The queues that have had a step for a thread. A poll cannot choose its step, so it then claims a thread, too.
+        self.threaded_queues: set[str] = set()
+        # Whether a lack of room has held a poll back.
+        self.is_short = False
+
+    def free_slot_count(self) -> int:
+        return self.slot_count - len(self.attempts) - len(self.reserved)
+
+    def free_thread_count(self) -> int:
+        return self.thread_count - len(self.in_threads) - len(self.reserved_threads) - len(self.unknown) - len(self.surplus)
+
+    def threaded_polls(self) -> list[Polls[Task]]:
+        # Other servers take no attempt back, so a wrong guess would cost one.
+        is_unsure = self.unknown or not self.client.limits.pauses_steps
+        return [polls for name, polls in self.polls.items() if is_unsure or name in self.threaded_queues]
+
+    def poll(self) -> None:
+        if self.keeper.is_starved:
+            return
+        now, threaded = self.client.channel.loop.time(), self.threaded_polls()
+        self.is_short = False
+        for polls in sorted(self.polls.values(), key=lambda one: one.sent):
+            count = share(self.free_slot_count(), polls, self.polls.values(), now)
+            if polls in threaded:
+                count = min(count, share(self.free_thread_count(), polls, threaded, now))
+            polls.open(count)
+            self.is_short |= polls.open_count < polls.wanted_count
 
     def reserve(self, step: Step) -> bool:
         """Decides whether the step is to come back with the answer to its workflow task."""
-        step.is_eager = not step.options.queue and not self.worker.is_stopping and self.free_count() > 0
-        self.reserved_count += step.is_eager
+        room = self.free_slot_count()
+        for polls in self.polls.values():
+            room -= polls.open_count
+        if needs_thread := _needs_thread(step):
+            self.note_thread(step)
+            room = min(room, self.free_thread_count() - sum(polls.open_count for polls in self.threaded_polls()))
+        step.is_eager = room > 0 and not (step.options.queue or self.worker.is_stopping or self.keeper.is_starved)
+        if step.is_eager:
+            self.reserved.add(step)
+            if needs_thread:
+                self.reserved_threads.add(step)
         return step.is_eager
 
-    def take(self, task: Message, sent: float, step: Step | None = None) -> None:
-        self.attempts.add(execution := Execution(self, task, sent))
-        execution.found(step) if step else self.worker.runs.find_step(task, execution.found)
+    def note_thread(self, step: Step) -> None:
+        if (queue := step.options.queue or step.run.queue) in self.polls:
+            self.threaded_queues.add(queue)
 
-    def enqueue(self, execution: Execution) -> None:
-        self.waiting.append(execution)
-        self.begin_waiting()
+    def release(self, steps: Iterable[Step]) -> None:
+        """Ends the reservations of a workflow task. The server may have put its steps into the queue instead."""
+        for step in steps:
+            self.reserved.discard(step)
+            self.reserved_threads.discard(step)
+        if self.is_short:
+            self.poll()
 
-    def dequeue(self, execution: Execution) -> None:
-        if execution in self.waiting:
-            self.waiting.remove(execution)
+    def take(self, task: Task, sent: float, step: Step | None = None) -> None:
+        self.attempts.add(execution := Execution(self, Lease(self.client, task, sent, self.worker.lease)))
+        if self.keeper.is_active:
+            self.keeper.keep([execution.lease])
+        if self.worker.is_stopping and self.client.limits.pauses_steps:
+            execution.abort("shutdown")
+        elif step:
+            self.admit(execution, step)
+        else:
+            self.unknown.add(execution)
+            self.find_step(task, functools.partial(self.found, execution))
 
-    def begin_waiting(self) -> None:
-        while self.waiting and self.running_count < self.slot_count:
-            self.running_count += 1
-            self.waiting.popleft().begin()
+    def found(self, execution: Execution, step: Step | BaseException) -> None:
+        self.unknown.discard(execution)
+        if isinstance(step, BaseException):
+            execution.give_back(step)
+        elif not execution.is_reported:
+            self.admit(execution, step)
+        if self.is_short:
+            self.poll()
+
+    def admit(self, execution: Execution, step: Step) -> None:
+        execution.step = step
+        step.run.hold()
+        if not self.begin(execution):
+            self.surplus[execution] = execution.loop.time() + (SURPLUS_SECONDS_MAX if execution.has_own_timeout else 0)
+
+    def begin(self, execution: Execution) -> bool:
+        """Returns False if it has no room."""
+        if len(self.running) >= self.slot_count:
+            return False
+        if _needs_thread(execution.step):
+            self.note_thread(execution.step)
+            if len(self.in_threads) >= self.thread_count:
+                return False
+            self.in_threads.add(execution)
+            if not self.keeper.is_active and self.keeper.is_needed(len(self.in_threads)):
+                self.keeper.keep(one.lease for one in self.attempts)
+        self.running.add(execution)
+        execution.begin()
+        return True
+
+    def free_thread(self, execution: Execution) -> None:
+        self.in_threads.discard(execution)
+        if self.surplus:
+            self.surplus = {one: until for one, until in self.surplus.items() if not self.begin(one)}
+        if self.is_short:
+            self.poll()
+
+    def vacate(self, execution: Execution) -> None:
+        """Its body has ended, or will never begin."""
+        self.unknown.discard(execution)
+        if execution in self.running or self.surplus.pop(execution, None) is not None:
+            self.running.discard(execution)
+            execution.step.run.release()
+            self.free_thread(execution)
 
     def forget(self, execution: Execution) -> None:
         self.attempts.discard(execution)
-        if self.free_count() == 1:
-            self.worker.poll()
+        if self.keeper.is_active:
+            self.keeper.drop(execution.lease)
+        if self.is_short:
+            self.poll()
 
     def withdraw(self, tickets: set[bytes]) -> None:
         """Other workers learn of a cancellation by their next heartbeat."""
-        for execution in self.attempts:
+        for execution in list(self.attempts):
             if any(payload.data in tickets for payload in execution.task.input.payloads):
                 execution.abort("cancelled")
 
     def tick(self, now: float) -> None:
+        self.keeper.tick(now, len(self.in_threads))
         for execution in list(self.attempts):
-            execution.tick(now)
+            execution.tick(now, self.keeper.was_starved)
+        if self.client.limits.pauses_steps:
+            for execution in [one for one, until in self.surplus.items() if now >= until]:
+                execution.abort("late")
+        self.poll()
+
+    def give_back_unbegun(self) -> None:
+        """On other servers that would cost the attempts, so there they may still begin within the grace."""
+        if self.client.limits.pauses_steps:
+            for execution in [*self.unknown, *self.surplus]:
+                execution.abort("shutdown")
+
+    def is_delivering(self) -> bool:
+        """Whether an outcome is on its way to a server that still renews its lease."""
+        now = self.client.channel.loop.time()
+        leases = (one.lease for one in self.attempts if (one.has_returned or one.is_reported) and not one.is_delivered)
+        return any(now - lease.confirmed < lease.seconds for lease in leases)
 
     def abandon(self) -> None:
         for execution in list(self.attempts):
@@ -72,3 +209,4 @@ class Steps:
     def close(self) -> None:
         self.abandon()
         self.threads.close()
+        self.keeper.close()

@@ -5,8 +5,14 @@ import contextlib
 import contextvars
 import queue
 import threading
+import time
 from collections.abc import Callable
 from typing import Any
+
+from .._errors import log
+
+# The wait before a thread that the system has refused is started again.
+_RETRY_SECONDS = 5
 
 
 class Threads:
@@ -16,13 +22,19 @@ class Threads:
         self.room, self.loop = asyncio.Semaphore(count_max), asyncio.get_running_loop()
         self.jobs: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         self.count = self.busy_count = 0
+        self.starts: queue.SimpleQueue[bool] = queue.SimpleQueue()
+        self.is_closed = False
 
-    async def run(self, body: Callable[[], Any], on_begin: Callable[[], None]) -> Any:
-        """A thread cannot be aborted, so after `on_begin` a cancellation waits for the body, whose outcome then counts."""
+    async def run(self, body: Callable[[], Any]) -> Any:
+        """A thread cannot be aborted, so a cancellation waits for a body that has begun, whose outcome then counts."""
         context, ended = contextvars.copy_context(), asyncio.Event()
         outcome: list[Any] = [None, None]
+        # Either the thread gets it, or a cancellation.
+        claim = threading.Lock()
 
         def job() -> None:
+            if not claim.acquire(blocking=False):
+                return
             try:
                 outcome[0] = context.run(body)
             except SystemExit as error:
@@ -34,15 +46,18 @@ class Threads:
                 self.loop.call_soon_threadsafe(ended.set)
 
         async with self.room:
+            if not self.count:
+                threading.Thread(target=self.start_threads, name="raftoral-starter", daemon=True).start()
             self.busy_count += 1
             if self.busy_count > self.count:
                 self.count += 1
-                threading.Thread(target=self.work, name="raftoral-step", daemon=True).start()
-            on_begin()
+                self.starts.put(True)
             self.jobs.put(job)
             try:
                 await ended.wait()
             except asyncio.CancelledError:
+                if claim.acquire(blocking=False):
+                    raise
                 await ended.wait()
             finally:
                 self.busy_count -= 1
@@ -50,10 +65,22 @@ class Threads:
             raise outcome[1]
         return outcome[0]
 
+    def start_threads(self) -> None:
+        """A start waits for the new thread. Beside threads that compute, that would block the event loop for long."""
+        while self.starts.get() and not self.is_closed:
+            try:
+                threading.Thread(target=self.work, name="raftoral-step", daemon=True).start()
+            except RuntimeError as error:
+                log.warning("a step waits for a thread (%s): lower `threads`, or raise the system's limit", error)
+                time.sleep(_RETRY_SECONDS)
+                self.starts.put(True)
+
     def work(self) -> None:
         while job := self.jobs.get():
             job()
 
     def close(self) -> None:
+        self.is_closed = True
+        self.starts.put(False)
         for _ in range(self.count):
             self.jobs.put(None)

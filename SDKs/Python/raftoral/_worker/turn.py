@@ -201,7 +201,7 @@ class Turn:
         self.end(keeps_run=False)
 
     def end(self, keeps_run: bool) -> None:
-        self.worker.steps.reserved_count -= len(self.eager)
+        self.worker.steps.release(self.eager.values())
         del self.runs.turns[self.run_id]
         if keeps_run:
             self.runs.cache.put(self.run_id, self.entry)

@@ -6,14 +6,19 @@ import uuid
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
+from google.protobuf.message import Message
+
 from .._client.client import CONNECT_SECONDS, Client
-from .._client.starts import declare_schedule
+from .._client.schedules import declare_schedule
 from .._errors import UsageError, log
 from .._replay.run import Run
-from .._wire.messages import Duration, Message, enum_value, method, seconds
+from .._wire import schema as pb
+from .._wire.messages import Duration, seconds
 from .._wire.settings import ConnectOptions
+from . import forks
 from .attempt import Middleware
 from .cache import CACHED_RUN_COUNT
+from .execution import ABORT_SECONDS
 from .polls import Polls
 from .runs import Runs
 from .steps import Steps
@@ -55,33 +60,25 @@ class Worker:
         self.queues = list(dict.fromkeys([app.queue, *extra]))
         self.sticky_queue: dict[str, Any] = {
             "name": f"{client.identity}-{instance}",
-            "kind": enum_value("TASK_QUEUE_KIND_STICKY"),
+            "kind": pb.TASK_QUEUE_KIND_STICKY,
             "normal_name": app.queue,
         }
         # The fields that all requests of a worker have.
         self.sender: dict[str, Any] = {"namespace": client.settings.namespace, "identity": client.identity}
         self.version: dict[str, Any] = {}
         if app._build and is_deployed:
-            mode = enum_value("WORKER_VERSIONING_MODE_VERSIONED")
+            mode = pb.WORKER_VERSIONING_MODE_VERSIONED
             self.version["deployment_options"] = {
                 "deployment_name": app.queue,
                 "build_id": app._build,
                 "worker_versioning_mode": mode,
             }
-        middleware = list(options.get("middleware", ()))
-        # Unlike tracing, the user's middleware may act.
-        self.has_middleware = bool(middleware)
-        if client.settings.is_tracing:
-            from .._tracing import trace_attempt
-
-            middleware.insert(0, trace_attempt)
-        self.steps = Steps(self, options.get("slots", 1_000), options.get("threads", 100), middleware)
         self.runs = Runs(self, options.get("cache", CACHED_RUN_COUNT))
-        self.polls = [
-            Polls(self, "PollActivityTaskQueue", {"name": queue}, self.steps.take, self.steps.free_count) for queue in self.queues
-        ]
-        for queue in [{"name": app.queue}, *([self.sticky_queue] if self.runs.cache.count_max else [])]:
-            self.polls.append(Polls(self, "PollWorkflowTaskQueue", queue, self.runs.take, self.runs.free_count))
+        self.steps = Steps(
+            self, self.runs.find_step, options.get("slots", 1_000), options.get("threads", 100), options.get("middleware", ())
+        )
+        queues = [{"name": app.queue}, *([self.sticky_queue] if self.runs.cache.count_max else [])]
+        self.polls = [Polls(self, pb.PollWorkflowTaskQueue, queue, self.runs.take, self.poll) for queue in queues]
 
     def function(self, name: str) -> "Function[..., Any]":
         return self.app._function(name)
@@ -91,7 +88,7 @@ class Worker:
 
     def takes_start(self, function: "Function[..., Any]") -> bool:
         """With builds, only the server knows which one is current."""
-        is_own = function._app is self.app and function.name in self.app._functions
+        is_own = function._queue == self.app.queue and function.name in self.app._functions
         return is_own and not self.is_stopping and not self.version and self.runs.free_count() > 0
 
     def report(self, workflow_id: str, error: BaseException) -> None:
@@ -107,6 +104,7 @@ class Worker:
             await declare_schedule(self.client, self.function(name), when)
         self.client.worker, self.watchdog = self, Watchdog(self.lease)
         self.channel.spawn(self.follow_limits())
+        forks.guard(self)
         self.tick()
         try:
             yield
@@ -127,29 +125,36 @@ class Worker:
 
     def poll(self) -> None:
         for polls in self.polls:
-            polls.fill()
+            polls.open(self.runs.free_count() - polls.open_count)
 
     async def stop(self) -> None:
         """The server ends the polls. A poll that the worker cancelled could lose a task that is on its way."""
         self.is_stopping = True
         for queue in self.queues:
-            request = method("ShutdownWorker").request(
+            request = pb.ShutdownWorkerRequest(
                 sticky_task_queue=self.sticky_queue["name"], worker_instance_key=self.key, task_queue=queue, **self.sender,
-                task_queue_types=[enum_value("TASK_QUEUE_TYPE_WORKFLOW"), enum_value("TASK_QUEUE_TYPE_ACTIVITY")],
+                task_queue_types=[pb.TASK_QUEUE_TYPE_WORKFLOW, pb.TASK_QUEUE_TYPE_ACTIVITY],
             )  # fmt: skip
-            self.channel.send(method("ShutdownWorker"), request.SerializeToString(), lambda *_: None, patience=0)
+            self.channel.send(pb.ShutdownWorker, request.SerializeToString(), lambda *_: None, patience=0)
         try:
-            await self.drain(self.grace)
+            self.steps.give_back_unbegun()
+            await self.drain(self.grace, self.is_busy)
             self.steps.abandon()
-            await self.drain(2)
+            await self.drain(ABORT_SECONDS + 1, self.is_busy)
+            await self.drain(self.client.settings.timeout, self.steps.is_delivering)
         finally:
+            forks.unguard(self)
             self.timer.cancel()
             self.watchdog.stop()
             self.steps.close()
             self.loop.call_soon(self.runs.close)
 
-    async def drain(self, span: float) -> None:
+    def is_busy(self) -> bool:
+        return bool(self.steps.attempts or self.runs.tasks)
+
+    async def drain(self, span: float, is_busy: Callable[[], bool]) -> None:
         """It always outlasts the polls, which have deadlines. Temporal's server leaves them open, and they could bring a retry."""
         end = self.loop.time() + span
-        while any(one.open_count for one in self.polls) or self.loop.time() < end and (self.steps.attempts or self.runs.turns):
+        polls: list[Polls[Any]] = [*self.polls, *self.steps.polls.values()]
+        while any(one.open_count for one in polls) or self.loop.time() < end and is_busy():
             await asyncio.sleep(0.01)

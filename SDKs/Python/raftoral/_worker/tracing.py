@@ -6,17 +6,9 @@ from typing import Any
 from opentelemetry import propagate, trace
 from opentelemetry.context import Context
 
-from ._wire import values
-from ._wire.codec import TRACE_HEADER
-from ._wire.messages import Message
-from ._worker.attempt import Attempt
-
-
-def write_context(header: Message) -> None:
-    carrier: dict[str, str] = {}
-    propagate.inject(carrier)
-    if carrier:
-        values.put(carrier, header.fields[TRACE_HEADER])
+from .._wire import values
+from .._wire.codec import TRACE_HEADER
+from .attempt import Attempt
 
 
 async def trace_attempt(attempt: Attempt, call_next: Callable[[], Awaitable[Any]]) -> Any:

@@ -1,0 +1,83 @@
+"""The child process of a `Keeper`. It reads lines of JSON, and sends heartbeats for as long as its worker shows signs of life."""
+
+import asyncio
+import dataclasses
+import functools
+import json
+import os
+import sys
+import threading
+from typing import Any
+
+from .._errors import CallError
+from .._wire import schema as pb
+from .._wire.channel import Channel
+from .._wire.settings import Settings
+
+# A worker whose event loop has been silent for so many of its app's leases is frozen, and others must take over.
+SILENT_LEASE_COUNT_MAX = 6
+_TICK_SECONDS = 0.1
+
+
+@dataclasses.dataclass
+class _Lease:
+    heartbeat: bytes
+    seconds: float
+    confirmed: float
+    is_busy: bool = False
+
+    def renewed(self, sent: float, error: CallError | None, _: object) -> None:
+        self.is_busy = error is not None and error.code in ("NOT_FOUND", "INVALID_ARGUMENT")
+        if not error:
+            self.confirmed = sent
+
+
+class _Renewer:
+    def __init__(self, addresses: list[str], options: dict[str, str], ping_seconds: float, lease_seconds: float) -> None:
+        self.channel = Channel(Settings(addresses, options))
+        self.channel.peers.ping_seconds = ping_seconds
+        self.patience = SILENT_LEASE_COUNT_MAX * lease_seconds
+        self.heard = self.channel.loop.time()
+        self.leases: dict[int, _Lease] = {}
+
+    def read(self) -> None:
+        try:
+            for line in sys.stdin.buffer:
+                self.channel.loop.call_soon_threadsafe(self.obey, json.loads(line))
+        finally:
+            os._exit(0)
+
+    def obey(self, words: list[Any]) -> None:
+        self.heard = self.channel.loop.time()
+        match words:
+            case ["pulse", token]:
+                self.channel.peers.token = self.channel.settings.token = token
+            case ["keep", key, heartbeat, seconds, offset]:
+                self.leases[key] = _Lease(bytes.fromhex(heartbeat), seconds, self.heard + offset)
+            case ["drop", key]:
+                self.leases.pop(key, None)
+            case ["clear"]:
+                self.leases.clear()
+
+    def renew(self, now: float) -> None:
+        for lease in self.leases.values() if now - self.heard < self.patience else ():
+            if not lease.is_busy and now - lease.confirmed >= lease.seconds / 4:
+                lease.is_busy = True
+                renewed = functools.partial(lease.renewed, now)
+                self.channel.send(pb.RecordActivityTaskHeartbeat, lease.heartbeat, renewed, lease.seconds / 3, 0)
+
+
+async def _serve(first_line: bytes) -> None:
+    parent, renewer = os.getppid(), _Renewer(*json.loads(first_line))
+    threading.Thread(target=renewer.read, daemon=True).start()
+    # A process that the worker has forked keeps the pipe open after the worker's death.
+    while os.getppid() == parent:
+        await asyncio.sleep(_TICK_SECONDS)
+        renewer.renew(renewer.channel.loop.time())
+    # An ordinary exit would wait for the lock of the reading thread.
+    os._exit(0)
+
+
+def main() -> None:
+    if line := sys.stdin.buffer.readline():
+        asyncio.run(_serve(line))

@@ -1,0 +1,140 @@
+"""Brings the outcome of an attempt to the server. A result that cannot get there pauses its step, which has acted."""
+
+import asyncio
+from collections.abc import Callable
+from typing import Any
+
+from .._client.client import Client
+from .._errors import CallError, UsageError, log
+from .._replay.operations import Step
+from .._wire import schema as pb
+from .._wire import values
+from .._wire.channel import PASSING_CODES
+from .._wire.failures import new_failure
+from .._wire.pool import Method
+from .lease import Lease
+
+Completed = pb.RespondActivityTaskCompletedRequest
+Failed = pb.RespondActivityTaskFailedRequest
+Cancelled = pb.RespondActivityTaskCanceledRequest
+Report = Completed | Failed | Cancelled
+
+# The server does not count an attempt whose failure has this source.
+UNBEGUN_SOURCE = "raftoral/not-begun"
+_PAUSE_SOURCE = "raftoral/pause"
+# A report is given up once its call has failed so often while heartbeats succeeded. An outage explains 2: at its start and end.
+REFUSAL_COUNT_MAX = 3
+# The waits before a codec is asked again. It may depend on a service for its keys.
+CODEC_RETRY_SECONDS = (0.1, 0.5, 2.5)
+_RESEND_SECONDS = 0.5
+_METHODS: dict[type[Report], Method[Any, Any]] = {
+    Completed: pb.RespondActivityTaskCompleted,
+    Failed: pb.RespondActivityTaskFailed,
+    Cancelled: pb.RespondActivityTaskCanceled,
+}
+
+
+def pause(task: pb.PollActivityTaskQueueResponse, kind: str, message: str) -> Failed:
+    """A failure that pauses the step, whatever its policy. It has no payload, so it needs no codec."""
+    log.error("the step %s of %r waits for an operator: %s", task.activity_id, task.workflow_execution.workflow_id, message)
+    info = pb.ApplicationFailureInfo(type=kind, non_retryable=True)
+    return Failed(failure=pb.Failure(message=message, source=_PAUSE_SOURCE, application_failure_info=info))
+
+
+def _unstorable(task: pb.PollActivityTaskQueueResponse, error: BaseException) -> Failed:
+    return pause(task, "UnstorableResult", f"the step has acted, but its result is not stored: {new_failure(error).message}")
+
+
+def without_payloads(failure: pb.Failure) -> pb.Failure:
+    failure.ClearField("cause")
+    if failure.HasField("application_failure_info"):
+        failure.application_failure_info.ClearField("details")
+    return failure
+
+
+def _shortened(report: Failed, error: BaseException) -> Failed:
+    without_payloads(report.failure).ClearField("stack_trace")
+    report.failure.message += f" (its details are not stored: {new_failure(error).message})"
+    return report
+
+
+async def _encode(client: Client, report: Report) -> None:
+    for wait in (*CODEC_RETRY_SECONDS, None):
+        try:
+            # A codec that fails may have changed its arguments.
+            encoded = await client.channel.encode(type(report).FromString(report.SerializeToString()))
+        except Exception as error:
+            if wait is None or isinstance(error, UsageError):
+                raise
+            await asyncio.sleep(wait)
+        else:
+            report.ParseFromString(encoded.SerializeToString())
+            return
+
+
+async def of_result(client: Client, task: pb.PollActivityTaskQueueResponse, step: Step, result: object) -> Report:
+    report = Completed()
+    packed, run = report.result, step.run
+    try:
+        # Nobody reads the result of a compensation.
+        run.rules.put(None if step.compensation else result, packed.payloads.add(), step.hint, f"the result of {step.name}")
+        if client.settings.codec:
+            await _encode(client, report)
+            packed = report.result
+        size = packed.ByteSize()
+        if size > client.limits.payload_bytes or not run.take_room(size, client.limits.history_bytes):
+            # An operator may have raised the limit.
+            await client.learn_limits()
+            values.check_size(packed, "the result", client.limits.payload_bytes)
+            if not run.take_room(size, client.limits.history_bytes):
+                raise UsageError(
+                    f"the history has no room for {size} more bytes: raise its limit with "
+                    "'raftoral namespace update --max-history-bytes', and store large results elsewhere"
+                )
+    except Exception as error:  # noqa: BLE001
+        return _unstorable(task, error)
+    return report
+
+
+async def of_error(client: Client, step: Step, error: BaseException) -> Report:
+    report = Failed(failure=new_failure(error, step.run.rules))
+    try:
+        if client.settings.codec:
+            await _encode(client, report)
+    except Exception as problem:  # noqa: BLE001
+        return _shortened(report, problem)
+    return report
+
+
+class Delivery:
+    """Sends a report until the server has it or has ended the attempt, however long an outage lasts."""
+
+    refusal_count = 0
+    is_substitute = False
+
+    def __init__(self, lease: Lease, report: Report, ended: Callable[[CallError | None], None]) -> None:
+        self.lease, self.report, self.ended = lease, report, ended
+        self.confirmed = lease.confirmed
+
+    def send(self) -> None:
+        report, client = self.report, self.lease.client
+        report.task_token = self.lease.task.task_token
+        report.namespace = client.settings.namespace
+        report.identity = client.identity
+        client.channel.send(_METHODS[type(report)], report.SerializeToString(), self.answered)
+
+    def answered(self, error: CallError | None, _: object) -> None:
+        lease, channel = self.lease, self.lease.client.channel
+        if not error or error.code == "NOT_FOUND" or lease.is_void or channel.is_closed:
+            return self.ended(error)
+        self.refusal_count += lease.confirmed > self.confirmed
+        self.confirmed = lease.confirmed
+        if (error.code in PASSING_CODES or error.code == "UNAUTHENTICATED") and self.refusal_count < REFUSAL_COUNT_MAX:
+            channel.loop.call_later(_RESEND_SECONDS, self.send)
+            return None
+        if self.is_substitute or isinstance(self.report, Cancelled):
+            return self.ended(error)
+        self.report = _shortened(self.report, error) if isinstance(self.report, Failed) else _unstorable(lease.task, error)
+        self.is_substitute = True
+        self.refusal_count = 0
+        self.send()

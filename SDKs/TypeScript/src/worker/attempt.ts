@@ -5,7 +5,13 @@ import { type StepID, uuid5 } from "../replay/ids";
 import type { Step } from "../replay/operations";
 import { unclearUndo } from "../replay/saga";
 import type { Attempt } from "../types";
-import type { Execution } from "./execution";
+
+interface Execution {
+  readonly task: { readonly attempt: number };
+  unknownKey?: Error;
+  controller(): AbortController;
+  emit(value: unknown): void;
+}
 
 export class StepAttempt implements Attempt {
   readonly #execution: Execution;
@@ -18,10 +24,17 @@ export class StepAttempt implements Attempt {
 
   #keyOf({ id, hasKey }: StepID): string {
     if (hasKey) return uuid5(this.#step.run.originalId, id);
-    throw new UsageError(
+    const error = new UsageError(
       `${id} has no safe key, because its number depends on which of several results came first: ` +
         `name each such step, as in ctx.step(\`${this.name}-\${item.id}\`, …)`,
     );
+    return this.#lackKey(error);
+  }
+
+  /** A compensation then pauses, even if it catches the error, because its step would otherwise stay in effect. */
+  #lackKey(error: Error): never {
+    if (this.#step.isCompensation) this.#execution.unknownKey = error;
+    throw error;
   }
 
   get key(): string {
@@ -30,7 +43,7 @@ export class StepAttempt implements Attempt {
 
   get undoneKey(): string {
     if (this.#step.undone) return this.#keyOf(this.#step.undone);
-    throw unclearUndo(this.#step.id);
+    return this.#lackKey(unclearUndo(this.#step.id));
   }
 
   get number(): number {

@@ -1,10 +1,11 @@
 // Sends what an attempt emits in batches. docs/internals/formats.md has their form.
 
-import { STREAM_SIGNAL } from "../client/streams";
+import type { Client } from "../client/client";
 import { ignore, UsageError } from "../errors";
 import { lengthOf } from "../wire/durations";
+import { STREAM_SIGNAL } from "../wire/names";
+import type { PollActivityTaskQueueResponse } from "../wire/schema";
 import { labelled } from "../wire/values";
-import type { Execution } from "./execution";
 
 const BATCH_MILLISECONDS = 100;
 // One batch, and so one value.
@@ -23,7 +24,11 @@ export class Emitter {
   private hurry = ignore;
   private readonly sending = this.sendAll();
 
-  constructor(private readonly execution: Execution) {}
+  constructor(
+    private readonly client: Client,
+    private readonly task: PollActivityTaskQueueResponse,
+    private readonly isAborted: () => boolean,
+  ) {}
 
   add(value: string): void {
     const byteCount = Buffer.byteLength(value) + 1;
@@ -61,14 +66,15 @@ export class Emitter {
       }
     } catch (error) {
       this.isTruncated = true;
-      if (!this.execution.abortion) this.execution.worker.logger.warn(`the stream of ${this.execution} is truncated: ${error}`);
+      const step = `${this.task.activityId} in ${JSON.stringify(this.task.workflowExecution.workflowId)}`;
+      if (!this.isAborted()) this.client.settings.logger.warn(`the stream of ${step} is truncated: ${error}`);
     }
     if (this.isTruncated) await this.send().catch(ignore);
   }
 
   private async send(content?: string): Promise<unknown> {
-    const { client } = this.execution.worker;
-    const { activityId: step, startedTime, attempt, taskToken, workflowExecution } = this.execution.task;
+    const { client } = this;
+    const { activityId: step, startedTime, attempt, taskToken, workflowExecution } = this.task;
     const label = JSON.stringify({ step, began: lengthOf(startedTime), attempt, sequence: ++this.sequence });
     const batch = { payloads: [LABEL(Buffer.from(label)), ...(content ? [CONTENT(Buffer.from(content))] : [])] };
     if (!client.limits.takesStreams && this.sequence === 1) await client.learnLimits();

@@ -1,91 +1,91 @@
-// One attempt: it runs the body, renews the lease, and reports the outcome.
+// One attempt: it runs the body within its timeout and its lease, and reports the outcome.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { codeOf } from "../client/client";
+import type { Client } from "../client/client";
 import { Cancelled } from "../errors";
+import type { ServeOptions } from "../options";
 import type { Step } from "../replay/operations";
-import { traced } from "../tracing";
+import type { StepBody } from "../types";
 import { lengthOf } from "../wire/durations";
 import { ending, newFailure } from "../wire/failures";
-import type { Init } from "../wire/protobuf";
-import { type Failure, type Payloads, type PollActivityTaskQueueResponse, TimeoutType } from "../wire/schema";
-import { pack, toJson } from "../wire/values";
+import { type PollActivityTaskQueueResponse, TimeoutType } from "../wire/schema";
+import { toJson } from "../wire/values";
 import { StepAttempt } from "./attempt";
 import { Emitter } from "./emitter";
-import type { Worker } from "./worker";
+import type { Lease } from "./lease";
+import { deliver, type Outcome, pause, UNBEGUN_SOURCE, unstorable } from "./reports";
+import { traced } from "./tracing";
 
 const REASONS = {
   cancelled: "the step was cancelled",
   lost: "the attempt has lost its lease",
   timeout: "the attempt has timed out",
   shutdown: "the worker has shut down",
-  late: "the worker could not begin the attempt within its timeout",
+  late: "the worker could not begin the attempt in time",
 };
-// The server does not count an attempt whose failure has this source.
-const UNBEGUN_SOURCE = "raftoral/not-begun";
-// An attempt that still waits this long before its timeout is given back, while the server still takes it.
+// With this entry in its retry policy, the server leaves the timeout of an attempt to the worker.
+const OWN_TIMEOUT_ENTRY = "RaftoralOnTimeout:wait";
+// Any other attempt that still waits this long before its timeout is given back, while the server still takes it.
 const RETURN_MILLISECONDS = 1_000;
-// A body cannot be stopped. Unless it was cancelled, one that ignores its signal for this long loses its slot.
-const ABORT_MILLISECONDS = 1_000;
+/** A body cannot be stopped. Unless it was cancelled, one that ignores its signal for this long loses its slot. */
+export const ABORT_MILLISECONDS = 1_000;
 
-/** With neither, the attempt was cancelled. */
-interface Outcome {
-  result?: Payloads;
-  failure?: Init<Failure>;
+/** What an attempt needs of its worker. */
+export interface Executor {
+  readonly client: Client;
+  readonly options: ServeOptions;
+  readonly runs: { findStep(task: PollActivityTaskQueueResponse): Promise<Step> };
+  bodyOf(step: Step): StepBody;
 }
 
 export class Execution {
+  readonly task = this.lease.task;
+  readonly arrived = performance.now();
   abortion?: keyof typeof REASONS;
-  private readonly lease = lengthOf(this.task.heartbeatTimeout) || this.worker.app.lease;
-  private readonly arrived = performance.now();
+  /** What a compensation has met that needs a key which nobody knows. */
+  unknownKey?: Error;
+  /** When the body or a middleware began. */
+  began?: number;
+  /** Its outcome is known. */
+  hasEnded = false;
+  private step?: Step;
   private ownController?: AbortController;
   private emitter?: Emitter;
   /** Ends the wait for the body. */
   private abandon?: () => void;
-  /** Its compensation waits for the body, for as long as the server knows the attempt. */
-  private isBound = false;
   private abandonAt = Infinity;
   /** Ends the wait for a slot and for the step's closure. */
   private stopWaiting?: () => void;
-  /** Whether the body or a middleware may have begun. */
-  private hasBegun = false;
-  private hasEnded = false;
-  private isRenewing = false;
 
-  /** The lease has begun no earlier than `confirmed`. */
   constructor(
-    readonly worker: Worker,
-    readonly task: PollActivityTaskQueueResponse,
-    private confirmed: number,
+    private readonly worker: Executor,
+    readonly lease: Lease,
   ) {}
 
-  async perform(known?: Step, slot?: Promise<void>): Promise<void> {
-    const { client, logger } = this.worker;
-    const { taskToken } = this.task;
-    let name: `RespondActivityTask${"Completed" | "Failed" | "Canceled"}`;
-    let data: Buffer;
-    try {
-      const step = known && !slot ? known : await this.readyStep(known, slot);
-      const { result, failure } = step ? await this.outcome(step) : this.aborted();
-      if (this.emitter) await this.emitter.finish();
-      name = result ? "RespondActivityTaskCompleted" : failure ? "RespondActivityTaskFailed" : "RespondActivityTaskCanceled";
-      data = await client.seal(name, client.encode(name, { taskToken, result, failure }));
-    } catch (error) {
-      // Details and causes have not passed the codec. Another worker may have the code of a step that this one lacks.
-      const { message, stackTrace, applicationFailureInfo: info } = newFailure(error);
-      const applicationFailureInfo = { type: info?.type, nonRetryable: this.hasBegun && info?.nonRetryable };
-      name = "RespondActivityTaskFailed";
-      data = client.encode(name, { taskToken, failure: { message, stackTrace, source: this.source(), applicationFailureInfo } });
-    }
-    try {
-      await client.channel.send(name, data);
-    } catch (error) {
-      if (!this.abortion) logger.warn(`the outcome of ${this} may not be recorded: ${error}`);
-    }
+  /** Then only the body counts, and neither a wait before it nor the upload after it. */
+  hasOwnTimeout(): boolean {
+    return this.task.retryPolicy.nonRetryableErrorTypes.includes(OWN_TIMEOUT_ENTRY);
   }
 
-  toString(): string {
-    return `attempt ${this.task.attempt} of ${this.task.activityId} in ${JSON.stringify(this.task.workflowExecution.workflowId)}`;
+  async perform(known?: Step, slot?: Promise<void>): Promise<void> {
+    let outcome: Outcome;
+    try {
+      this.step = (known && !slot) || this.abortion ? known : await this.readyStep(known, slot);
+      outcome = this.step ? await this.outcome(this.step) : this.aborted();
+    } catch (error) {
+      // Another worker, or this one after a rollback, may have the right code.
+      const { message, stackTrace, applicationFailureInfo: info } = newFailure(error);
+      outcome = { failure: { message, stackTrace, applicationFailureInfo: { type: info?.type } } };
+    }
+    this.hasEnded = true;
+    if (this.unknownKey) outcome = pause(this.lease, "UnknownKey", this.unknownKey.message);
+    if (outcome.failure && this.began === undefined) outcome.failure.source = UNBEGUN_SOURCE;
+    try {
+      if (this.emitter) await this.emitter.finish();
+      await deliver(this.lease, outcome, this.step);
+    } catch (error) {
+      if (!this.abortion) this.worker.client.settings.logger.warn(`the outcome of ${this.lease} may not be recorded: ${error}`);
+    }
   }
 
   /** None after an abortion, because the slot or the history may come only after the worker has gone. */
@@ -98,50 +98,51 @@ export class Execution {
     });
   }
 
-  private source(): string | undefined {
-    return this.hasBegun ? undefined : UNBEGUN_SOURCE;
-  }
-
   private aborted(): Outcome {
     if (!this.abortion || this.abortion === "cancelled") return {};
-    if (this.abortion === "timeout" && this.hasBegun && this.isBound) {
-      // The server has left this timeout to the worker.
+    if (this.abortion === "timeout" && this.hasOwnTimeout()) {
       return { failure: { message: REASONS.timeout, timeoutFailureInfo: { timeoutType: TimeoutType.START_TO_CLOSE } } };
     }
-    return { failure: { ...ending("Aborted", REASONS[this.abortion]), source: this.source() } };
+    return { failure: ending("Aborted", REASONS[this.abortion]) };
   }
 
   private async outcome(step: Step): Promise<Outcome> {
-    this.isBound = step.isBound;
+    const { lease } = this;
+    const { logger } = lease.client.settings;
+    let value: unknown;
     // A task that has been under way for long may belong to another worker by now.
-    while (!this.abortion && performance.now() - this.confirmed > (this.lease * 2) / 3) await sleep(20);
+    while (!this.abortion && performance.now() - lease.confirmed > (lease.milliseconds * 2) / 3) await sleep(20);
+    if (this.abortion) return this.aborted();
     try {
-      const value = await new Promise((resolve, reject) => {
+      value = await new Promise((resolve, reject) => {
         this.abandon = reject;
-        if (this.abortion) reject();
-        else this.callBody(step).then(resolve, reject);
+        step.enter(() => this.callBody(step)).then(resolve, reject);
       });
-      // Nobody reads the result of a compensation.
-      return { result: this.worker.checked(pack(step.isCompensation ? undefined : value), "the result") };
     } catch (error) {
       if (this.abortion) return this.aborted();
-      this.worker.logger.warn(`${this} has failed:`, error);
-      return { failure: newFailure(error) };
-    } finally {
-      this.hasEnded = true;
+      logger.warn(`${lease} has failed:`, error);
+      return { failure: newFailure(error, step.run.rules) };
+    }
+    try {
+      // Nobody reads the result of a compensation.
+      return { result: step.run.rules.pack([step.isCompensation ? undefined : value], `the result of ${step.name}`, logger) };
+    } catch (error) {
+      return unstorable(lease, error);
     }
   }
 
   private callBody(step: Step): Promise<unknown> {
-    this.hasBegun = true;
-    const { worker } = this;
+    this.began = performance.now();
+    const { worker, task } = this;
     const { tracing } = worker.client.settings;
     const attempt = new StepAttempt(this, step);
     const call = async (index: number): Promise<unknown> => {
       const wrapper = worker.options.middleware?.[index];
-      return wrapper ? wrapper(attempt, () => call(index + 1)) : worker.bodyOf(step)(attempt);
+      if (wrapper) return wrapper(attempt, () => call(index + 1));
+      const body = worker.bodyOf(step);
+      return step.isClock && body === step.body ? new Date(lengthOf(task.startedTime)).toISOString() : body(attempt);
     };
-    return tracing ? traced(tracing, this.task.header, attempt, () => call(0)) : call(0);
+    return tracing ? traced(tracing, task.header, attempt, () => call(0)) : call(0);
   }
 
   controller(): AbortController {
@@ -151,44 +152,45 @@ export class Execution {
 
   emit(value: unknown): void {
     if (this.hasEnded) return;
-    this.emitter ??= new Emitter(this);
+    this.emitter ??= new Emitter(this.worker.client, this.task, () => this.abortion !== undefined);
     this.emitter.add(toJson(value));
   }
 
   abort(reason: keyof typeof REASONS): void {
-    // A cancelled body may still act, so compensation has to wait for its end, its timeout or its lease.
-    const mustWait = this.isBound || reason === "cancelled" || (reason === "shutdown" && this.abortion === "cancelled");
+    // A cancelled or bound body may still act, so a compensation has to wait for its end or for its lease.
+    const isBound = this.step?.isBound && !this.lease.isVoid;
+    const mustWait = isBound || reason === "cancelled" || (reason === "shutdown" && this.abortion === "cancelled");
     if (!mustWait) this.abandonAt = Math.min(this.abandonAt, performance.now() + ABORT_MILLISECONDS);
     if (this.abortion) return;
     this.abortion = reason;
     this.stopWaiting?.();
-    if (!this.hasEnded) this.controller().abort(new Cancelled(REASONS[reason]));
+    if (this.hasEnded) return;
+    // The body's listeners see its own stores, and not those of whoever has closed the worker.
+    this.step?.enter(() => this.controller().abort(new Cancelled(REASONS[reason])));
   }
 
   tick(now: number): void {
-    const timeout = lengthOf(this.task.startToCloseTimeout) || Infinity;
-    if (now - this.arrived > timeout + 100) this.abort("timeout");
-    const isLate = !this.hasBegun && now - this.arrived > Math.max(timeout - RETURN_MILLISECONDS, timeout / 2);
-    if (isLate && this.worker.client.limits.pausesSteps) this.abort("late");
-    if (now - Math.max(this.confirmed, this.abandon ? 0 : this.arrived) > this.lease) this.abort("lost");
-    if (now > this.abandonAt) this.abandon?.();
-    if (now - this.confirmed >= this.lease / 3 && !this.isRenewing) this.renew(now);
+    const { lease } = this;
+    if (!this.hasEnded) {
+      this.checkTimeout(now);
+      if (now - Math.max(lease.confirmed, this.abandon ? 0 : this.arrived) > lease.milliseconds) this.abort("lost");
+      if (now > this.abandonAt) this.abandon?.();
+    }
+    if (lease.isDue(now)) lease.renew(now, (reason) => this.abort(reason));
   }
 
-  private async renew(now: number): Promise<void> {
-    this.isRenewing = true;
-    try {
-      const options = { timeout: this.lease / 3, patience: 0 };
-      const answer = await this.worker.client.ask("RecordActivityTaskHeartbeat", { taskToken: this.task.taskToken }, options);
-      this.confirmed = now;
-      if (answer.cancelRequested) this.abort("cancelled");
-      if (answer.activityReset) this.abort("lost");
-    } catch (error) {
-      if (["NOT_FOUND", "INVALID_ARGUMENT"].includes(codeOf(error))) {
-        this.isBound = false;
-        return this.abort("lost");
-      }
+  private checkTimeout(now: number): void {
+    const timeout = lengthOf(this.task.startToCloseTimeout) || Infinity;
+    const waited = now - this.arrived;
+    if (waited <= Math.max(timeout - RETURN_MILLISECONDS, timeout / 2)) return;
+    if (this.hasOwnTimeout()) {
+      if (now - (this.began ?? now) <= timeout) return;
+      this.abort("timeout");
+      if (!this.step?.isBound) this.abandon?.();
+    } else if (waited > timeout + 100) {
+      this.abort("timeout");
+    } else if (this.began === undefined && this.worker.client.limits.pausesSteps) {
+      this.abort("late");
     }
-    this.isRenewing = false;
   }
 }

@@ -1,49 +1,94 @@
-// The attempts of a worker, and their slots.
+// The attempts of a worker. It asks only for those that it can begin, so all others stay in their queues, in their order.
+// An attempt comes by a poll, or with the answer to the workflow task that has scheduled it. Both claim their slot beforehand.
 
 import type { Operation } from "../replay/operation";
 import { Step, ticketOf } from "../replay/operations";
+import { lengthOf } from "../wire/durations";
 import type { PollActivityTaskQueueResponse } from "../wire/schema";
-import { Execution } from "./execution";
-import type { Worker } from "./worker";
+import { Execution, type Executor } from "./execution";
+import { Lease } from "./lease";
+import { openCountOf, type Poller, Polls } from "./polls";
+
+// Idle queues share their last slot, so their polls can bring too much. After this wait, such an attempt is given back.
+const SURPLUS_MILLISECONDS_MAX = 5_000;
 
 export class Steps {
   /** Each until its outcome is reported. */
   readonly attempts = new Set<Execution>();
+  readonly polls: Polls<"PollActivityTaskQueue">[] = [];
   reservedCount = 0;
-  /** Open polls can bring more than there are slots. These keep their leases while they wait. */
-  private readonly waiting = new Map<Execution, () => void>();
+  /** Those without a slot. */
+  private readonly surplus = new Map<Execution, () => void>();
+  /** Whether a lack of slots has held a poll back. */
+  private isShort = false;
 
   constructor(
-    private readonly worker: Worker,
+    private readonly worker: Poller & Executor,
     private readonly slotCount: number,
   ) {}
 
-  freeCount(): number {
+  start(queues: string[]): void {
+    for (const name of queues) this.polls.push(new Polls(this.worker, "PollActivityTaskQueue", { name }, this));
+  }
+
+  private freeCount(): number {
     return this.slotCount - this.attempts.size - this.reservedCount;
+  }
+
+  poll(now = performance.now()): void {
+    this.polls.sort((one, other) => one.sent - other.sent);
+    for (const polls of this.polls) polls.open(polls.share(this.freeCount(), this.polls, now), now);
+    this.isShort = this.polls.some((one) => one.openCount < one.wantedCount);
   }
 
   /** Decides whether the step is to come back with the answer to its workflow task. */
   reserve(step: Step): boolean {
-    const isEager = !step.options.queue && !this.worker.isStopping && this.freeCount() > 0;
+    const isEager = !step.options.queue && !this.worker.isStopping && this.freeCount() > openCountOf(this.polls);
     step.attributes.requestEagerExecution = isEager;
     this.reservedCount += Number(isEager);
     return isEager;
   }
 
   async take(task: PollActivityTaskQueueResponse, sent: number, step?: Step): Promise<void> {
-    const execution = new Execution(this.worker, task, sent);
-    const mustWait = this.attempts.add(execution).size > this.slotCount;
-    await execution.perform(step, mustWait ? new Promise((resolve) => this.waiting.set(execution, resolve)) : undefined);
+    const { worker } = this;
+    const lease = new Lease(worker.client, task, lengthOf(task.heartbeatTimeout) || worker.app.lease, sent);
+    const execution = new Execution(worker, lease);
+    const mustWait = this.attempts.add(execution).size - this.surplus.size > this.slotCount;
+    if (worker.isStopping && worker.client.limits.pausesSteps) execution.abort("shutdown");
+    await execution.perform(step, mustWait ? new Promise((resolve) => this.surplus.set(execution, resolve)) : undefined);
     this.attempts.delete(execution);
     // One that was aborted while it waited has no slot to pass on.
-    if (!this.waiting.delete(execution)) this.passSlot();
-    if (this.freeCount() === 1) this.worker.poll();
+    if (!this.surplus.delete(execution)) this.passSlot();
+    if (this.isShort) this.poll();
   }
 
   private passSlot(): void {
-    const [next] = this.waiting.keys();
-    this.waiting.get(next)?.();
-    this.waiting.delete(next);
+    const [next] = this.surplus.keys();
+    this.surplus.get(next)?.();
+    this.surplus.delete(next);
+  }
+
+  tick(now: number): void {
+    for (const execution of this.attempts) execution.tick(now);
+    for (const execution of this.worker.client.limits.pausesSteps ? this.surplus.keys() : []) {
+      if (!execution.hasOwnTimeout() || now - execution.arrived > SURPLUS_MILLISECONDS_MAX) execution.abort("late");
+    }
+    this.poll(now);
+  }
+
+  /** On other servers that would cost the attempts, so there they may still begin within the grace. */
+  giveBackUnbegun(): void {
+    if (!this.worker.client.limits.pausesSteps) return;
+    for (const execution of this.attempts) if (execution.began === undefined) execution.abort("shutdown");
+  }
+
+  /** Whether an outcome is on its way to a server that still renews its lease. */
+  isDelivering(): boolean {
+    return [...this.attempts].some(({ hasEnded, lease }) => hasEnded && performance.now() - lease.confirmed < lease.milliseconds);
+  }
+
+  abandon(): void {
+    for (const execution of this.attempts) execution.abort("shutdown");
   }
 
   /** Other workers learn of a cancellation by their next heartbeat. */

@@ -2,19 +2,20 @@
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { App } from "../app";
 import { type Client, CONNECT_MILLISECONDS } from "../client/client";
 import type { Definition } from "../client/definition";
 import { ignore, UsageError } from "../errors";
 import type { ServeOptions } from "../options";
 import type { Host } from "../replay/host";
 import type { Step } from "../replay/operations";
+import { detached } from "../replay/variables";
 import type { StepBody } from "../types";
 import { milliseconds } from "../wire/durations";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { CONNECT_OPTIONS } from "../wire/settings";
-import { Polls } from "./polls";
+import { ABORT_MILLISECONDS } from "./execution";
+import { openCountOf, Polls } from "./polls";
 import { Runs } from "./runs";
 import { Steps } from "./steps";
 
@@ -24,6 +25,8 @@ const TICK_MILLISECONDS = 100;
 const LIMITS_MILLISECONDS = 30_000;
 // The server gives the tasks of a run with history format 2 only to workers whose key ends so.
 const FORMAT_SUFFIX = "/raftoral-2";
+
+type App = Host["app"] & { readonly build?: string; readonly definitions: ReadonlyMap<string, Definition> };
 
 export class Worker implements Host {
   readonly logger = this.client.settings.logger;
@@ -40,7 +43,7 @@ export class Worker implements Host {
   isStopping = false;
   private readonly queues = [...new Set([this.app.queue, ...(this.options.queues ?? [])])];
   private readonly grace = milliseconds(this.options.grace ?? "20s");
-  private readonly polls: { openCount: number; fill(): void }[] = [];
+  private readonly polls: Polls<"PollWorkflowTaskQueue">[] = [];
   private timers: NodeJS.Timeout[] = [];
   private ticked = Infinity;
 
@@ -88,9 +91,15 @@ export class Worker implements Host {
   async start(): Promise<void> {
     if (this.app.onMaxAttempts === "pause") await this.client.requirePauses(`the app '${this.app.queue}'`, CONNECT_MILLISECONDS);
     if (this.isDeployed) for (const definition of this.app.definitions.values()) await definition.declareSchedule(this.client);
-    for (const name of this.queues) this.polls.push(new Polls(this, "PollActivityTaskQueue", { name }, this.steps));
+    // Whatever the timers and polls begin would inherit the stores of this caller.
+    detached(() => this.begin());
+  }
+
+  private begin(): void {
+    const taker = { take: this.runs.take.bind(this.runs), poll: () => this.poll() };
+    this.steps.start(this.queues);
     for (const queue of [{ name: this.app.queue }, ...(this.runs.cache.countMax ? [this.stickyQueue] : [])]) {
-      this.polls.push(new Polls(this, "PollWorkflowTaskQueue", queue, this.runs));
+      this.polls.push(new Polls(this, "PollWorkflowTaskQueue", queue, taker));
     }
     this.client.worker = this;
     this.timers = [
@@ -109,13 +118,13 @@ export class Worker implements Host {
       );
     }
     this.ticked = now;
-    for (const execution of this.steps.attempts) execution.tick(now);
+    this.steps.tick(now);
     this.runs.releaseQuiet(now);
     this.poll();
   }
 
-  poll(): void {
-    for (const polls of this.polls) polls.fill();
+  private poll(): void {
+    for (const polls of this.polls) polls.open(this.runs.freeCount() - polls.openCount);
   }
 
   /** The server ends the polls. A poll that the worker cancelled could lose a task that is on its way. */
@@ -126,14 +135,19 @@ export class Worker implements Host {
       const request = { stickyTaskQueue: this.stickyQueue.name, workerInstanceKey: this.key, taskQueue, taskQueueTypes };
       this.client.ask("ShutdownWorker", request, { patience: 0 }).catch(ignore);
     }
-    for (const span of [this.grace, 2_000]) {
-      const end = performance.now() + span;
-      const isBusy = (): boolean => performance.now() < end && this.steps.attempts.size + this.runs.turns.size > 0;
-      // Temporal's server leaves the polls open until their deadlines, and they could bring a retry.
-      while (this.polls.some((one) => one.openCount) || isBusy()) await sleep(10);
-      for (const execution of this.steps.attempts) execution.abort("shutdown");
-    }
+    const isBusy = (): boolean => this.steps.attempts.size + this.runs.turns.size > 0;
+    this.steps.giveBackUnbegun();
+    await this.drain(this.grace, isBusy);
+    await this.drain(ABORT_MILLISECONDS + 1_000, isBusy);
+    await this.drain(this.client.settings.timeout, () => this.steps.isDelivering());
     this.timers.forEach(clearInterval);
     this.runs.releaseQuiet(Infinity);
+  }
+
+  /** It always outlasts the polls, which have deadlines. Temporal's server leaves them open, and they could bring a retry. */
+  private async drain(span: number, isBusy: () => boolean): Promise<void> {
+    const end = performance.now() + span;
+    while (openCountOf([...this.polls, ...this.steps.polls]) || (performance.now() < end && isBusy())) await sleep(10);
+    this.steps.abandon();
   }
 }

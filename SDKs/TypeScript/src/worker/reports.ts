@@ -1,0 +1,107 @@
+// Brings the outcome of an attempt to the server. A result that cannot get there pauses its step, which has acted.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { codeOf } from "../client/client";
+import { UsageError } from "../errors";
+import { PAUSE_SOURCE } from "../replay/events";
+import type { Step } from "../replay/operations";
+import { PASSING_CODES } from "../wire/channel";
+import { newFailure } from "../wire/failures";
+import type { Init } from "../wire/protobuf";
+import type { Failure, Payloads } from "../wire/schema";
+import type { Lease } from "./lease";
+
+/** The server does not count an attempt whose failure has this source. */
+export const UNBEGUN_SOURCE = "raftoral/not-begun";
+// A report is given up once its call has failed so often while heartbeats succeeded. An outage explains 2: at its start and end.
+const REFUSAL_COUNT_MAX = 3;
+// The waits before a codec is asked again. It may depend on a service for its keys.
+const CODEC_RETRY_MILLISECONDS = [100, 500, 2_500];
+const RESEND_MILLISECONDS = 500;
+
+/** With neither, the attempt was cancelled. */
+export interface Outcome {
+  result?: Payloads;
+  failure?: Init<Failure>;
+}
+
+type ReportName = `RespondActivityTask${"Completed" | "Failed" | "Canceled"}`;
+
+/** A failure that pauses the step, whatever its policy. It has no payload, so it needs no codec. */
+export function pause(lease: Lease, type: string, message: string): Outcome {
+  lease.client.settings.logger.error(`${lease} waits for an operator: ${message}`);
+  return { failure: { message, source: PAUSE_SOURCE, applicationFailureInfo: { type, nonRetryable: true } } };
+}
+
+export function unstorable(lease: Lease, error: unknown): Outcome {
+  return pause(lease, "UnstorableResult", `the step has acted, but its result is not stored: ${newFailure(error).message}`);
+}
+
+function shortened(failure: Init<Failure>, error: unknown): Outcome {
+  const { source, timeoutFailureInfo, applicationFailureInfo: info } = failure;
+  const message = `${failure.message} (its details are not stored: ${newFailure(error).message})`;
+  return { failure: { message, source, timeoutFailureInfo, applicationFailureInfo: info && { ...info, details: undefined } } };
+}
+
+async function sealed({ client }: Lease, name: ReportName, data: Buffer): Promise<Buffer> {
+  for (let count = 0; ; count++) {
+    try {
+      // A codec that fails may have changed its arguments.
+      return await client.seal(name, Buffer.from(data));
+    } catch (error) {
+      if (count === CODEC_RETRY_MILLISECONDS.length || error instanceof UsageError) throw error;
+      await sleep(CODEC_RETRY_MILLISECONDS[count]);
+    }
+  }
+}
+
+/** Takes room in the history, or returns why the result does not fit. */
+function admit({ client }: Lease, step: Step, result: Payloads, byteCount: number): unknown {
+  try {
+    client.checked(result, "the result");
+  } catch (error) {
+    return error;
+  }
+  if (step.run.room.take(step, byteCount, client.limits.historyBytes)) return undefined;
+  return new UsageError(
+    `the history has no room for ${byteCount} more bytes: raise its limit with ` +
+      "'raftoral namespace update --max-history-bytes', and store large results elsewhere",
+  );
+}
+
+function isOver(lease: Lease, error: unknown): boolean {
+  return codeOf(error) === "NOT_FOUND" || lease.isVoid || lease.client.channel.isClosed;
+}
+
+/** Tries until the server has the outcome, has ended the attempt or refuses the outcome, however long an outage lasts. */
+async function send(lease: Lease, { result, failure }: Outcome, step?: Step): Promise<unknown> {
+  const { client, task } = lease;
+  const name = result ? "RespondActivityTaskCompleted" : failure ? "RespondActivityTaskFailed" : "RespondActivityTaskCanceled";
+  let data = client.encode(name, { taskToken: task.taskToken, result, failure });
+  if (client.settings.codec) data = await sealed(lease, name, data);
+  if (result && step && admit(lease, step, result, data.length)) {
+    // An operator may have raised the limit.
+    await client.learnLimits();
+    const refusal = admit(lease, step, result, data.length);
+    if (refusal) throw refusal;
+  }
+  for (let refusalCount = 0, confirmed = lease.confirmed; ; ) {
+    try {
+      return await client.channel.send(name, data);
+    } catch (error) {
+      refusalCount += Number(lease.confirmed > confirmed);
+      confirmed = lease.confirmed;
+      const isPassing = PASSING_CODES.includes(codeOf(error)) || codeOf(error) === "UNAUTHENTICATED";
+      if (!isPassing || refusalCount >= REFUSAL_COUNT_MAX || isOver(lease, error)) throw error;
+      await sleep(RESEND_MILLISECONDS);
+    }
+  }
+}
+
+/** Rejects if the server has got neither the outcome nor a short failure in its place. */
+export function deliver(lease: Lease, outcome: Outcome, step?: Step): Promise<unknown> {
+  return send(lease, outcome, step).catch((error: unknown) => {
+    if (isOver(lease, error) || !(outcome.result || outcome.failure)) throw error;
+    return send(lease, outcome.failure ? shortened(outcome.failure, error) : unstorable(lease, error));
+  });
+}

@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import { setTimeout as sleep } from "node:timers/promises";
 import { App, signal } from "raftoral";
 
-const app = new App("node-agent", { onMaxAttempts: "pause" });
+const app = new App("node-agent", { strict: true });
 const approval = signal("approval");
 const buy = app.remote<[item: string], string>("buy", { queue: "orders" });
 

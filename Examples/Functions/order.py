@@ -4,7 +4,7 @@ import asyncio
 
 import raftoral
 
-app = raftoral.App("orders", on_max_attempts="pause")
+app = raftoral.App("orders", strict=True)
 
 
 def charge(item: str) -> None:

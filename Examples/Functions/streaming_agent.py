@@ -9,7 +9,7 @@ import raftoral
 from fastapi import FastAPI, Request
 from fastapi.responses import FileResponse, StreamingResponse
 
-app = raftoral.App("agent", on_max_attempts="pause")
+app = raftoral.App("agent", strict=True)
 api = FastAPI(lifespan=lambda _: app.serve())
 
 

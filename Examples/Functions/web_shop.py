@@ -8,7 +8,7 @@ import raftoral
 from fastapi import FastAPI, HTTPException
 from pydantic import BaseModel
 
-app = raftoral.App("shop", on_max_attempts="pause")
+app = raftoral.App("shop", strict=True)
 api = FastAPI(lifespan=lambda _: app.serve())
 
 

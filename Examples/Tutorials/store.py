@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import raftoral
 
-app = raftoral.App("store", on_max_attempts="pause")
+app = raftoral.App("store", strict=True)
 CARRIERS = {"US": "UPS", "DE": "DHL"}
 
 

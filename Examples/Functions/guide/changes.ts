@@ -4,7 +4,7 @@ import { App } from "raftoral";
 import { replay } from "raftoral/testing";
 import { bank, sendMail } from "./services";
 
-export const app = new App("orders", { build: "1.1", onMaxAttempts: "pause" });
+export const app = new App("orders", { build: "1.1", strict: true });
 
 export const order = app.function("order", async (ctx, cents: number) => {
   const receipt = await ctx.step("charge", ({ key }) => bank.charge(cents, { idempotencyKey: key }));

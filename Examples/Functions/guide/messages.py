@@ -7,7 +7,7 @@ import raftoral
 
 from .steps import charge
 
-app = raftoral.App("approvals", on_max_attempts="pause")
+app = raftoral.App("approvals", strict=True)
 
 
 @app.function

@@ -4,7 +4,7 @@ import { strict as assert } from "node:assert";
 import { App, Failed, signal } from "raftoral";
 import { bank } from "./services";
 
-export const app = new App("approvals", { onMaxAttempts: "pause" });
+export const app = new App("approvals", { strict: true });
 
 export const approval = signal<boolean>("approval");
 

@@ -7,7 +7,7 @@ import raftoral
 
 from .services import send_mail, warehouse
 
-app = raftoral.App("fulfillment", on_max_attempts="pause")
+app = raftoral.App("fulfillment", strict=True)
 
 
 @app.function

@@ -3,7 +3,7 @@
 import { App } from "raftoral";
 import { sendMail, warehouse } from "./services";
 
-export const app = new App("fulfillment", { onMaxAttempts: "pause" });
+export const app = new App("fulfillment", { strict: true });
 
 export const reserveAll = app.function("reserveAll", async (ctx, items: string[]) => {
   const steps = items.map((item) => ctx.step(`reserve-${item}`, () => warehouse.reserve(item)));

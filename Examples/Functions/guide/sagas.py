@@ -8,7 +8,7 @@ from .parallel import reserve_all
 from .services import bank, warehouse
 from .steps import charge
 
-app = raftoral.App("checkouts", on_max_attempts="pause")
+app = raftoral.App("checkouts", strict=True)
 
 
 def release(item: str, reservation: str | None = None) -> None:

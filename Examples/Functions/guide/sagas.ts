@@ -6,7 +6,7 @@ import { approval } from "./messages";
 import { reserveAll } from "./parallel";
 import { bank, warehouse } from "./services";
 
-export const app = new App("checkouts", { onMaxAttempts: "pause" });
+export const app = new App("checkouts", { strict: true });
 
 export const checkout = app.function("checkout", async (ctx, items: string[], cents: number) => {
   return await ctx.saga(async () => {

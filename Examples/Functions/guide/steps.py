@@ -6,7 +6,7 @@ import raftoral
 
 from .services import bank, send_mail, warehouse
 
-app = raftoral.App("payments", on_max_attempts="pause")
+app = raftoral.App("payments", strict=True)
 
 
 def charge(cents: int) -> str:

@@ -4,7 +4,7 @@ import { strict as assert } from "node:assert";
 import { App, Failed, StepFailed } from "raftoral";
 import { bank, sendMail, warehouse } from "./services";
 
-export const app = new App("payments", { onMaxAttempts: "pause" });
+export const app = new App("payments", { strict: true });
 
 export const pay = app.function("pay", async (ctx, cents: number) => {
   return await ctx.step("charge", ({ key }) => bank.charge(cents, { idempotencyKey: key }));

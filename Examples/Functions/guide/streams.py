@@ -6,7 +6,7 @@ import raftoral
 
 from .services import model
 
-app = raftoral.App("support", on_max_attempts="pause")
+app = raftoral.App("support", strict=True)
 
 
 async def write(question: str) -> str:

@@ -3,7 +3,7 @@
 import { App } from "raftoral";
 import { model } from "./services";
 
-export const app = new App("support", { onMaxAttempts: "pause" });
+export const app = new App("support", { strict: true });
 
 export const reply = app.function("reply", async (ctx, question: string) => {
   return await ctx.step("write", async ({ emit }) => {

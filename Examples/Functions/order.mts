@@ -9,7 +9,11 @@ const buy = app.function("buy", async (ctx, item: string) => {
   return `shipped ${item}`;
 });
 
-const connection = await app.serve();
-const run = await buy.options({ id: "order-8" }).start("a book");
-console.log(await run.result());
-await connection.close();
+async function main() {
+  const connection = await app.serve();
+  const run = await buy.options({ id: "order-8" }).start("a book");
+  console.log(await run.result());
+  await connection.close();
+}
+
+main();

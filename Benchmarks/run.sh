@@ -35,10 +35,10 @@ case ${1:-} in
     peers) ## each product with its own SDKs: Restate, DBOS, Temporal on PostgreSQL; ROWS="go python failover"
         install_peers
         measure throughput.compare "${rows[@]}" ;;
-    functions) ## durable functions, compared with DBOS (5 minutes); ROWS="python typescript"
-        install_peers
+    functions) ## durable functions, compared with DBOS (5 minutes), or with the SDKs of SDK=0.5.0; ROWS="python typescript"
+        [ -n "${SDK:-}" ] || install_peers
         scripts/packaging/build-typescript.sh
-        measure throughput.function_rates "${rows[@]}" ;;
+        measure throughput.function_rates ${SDK:+--release "$SDK"} "${rows[@]}" ;;
     workers) ## Go and Python workers, and the effects of their settings (12 minutes); ROWS="go python", FORMER=PROGRAM
         measure throughput.workers "${former[@]}" "${rows[@]}" ;;
     soak) ## MINUTES=30 of full load on one node, and 10 beside a new one: do rate, p99 and memory stay the same?

@@ -4,6 +4,7 @@
 #   PREVIOUS=FILE       the built program of the previous release, for `versions`
 #   MIGRATE_FROM=FILE   the built program of release 0.2.0, for `migration`
 #   PROGRAMS=FOLDER     the built programs of this version
+#   RUNTIMES=NAMES      only these of the part `runtimes`, such as "python=3.12 bun generated"
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 . scripts/testing/parts.sh
@@ -150,6 +151,24 @@ functions() {
     for variant in long reference library; do RAFTORAL_FUNCTIONS=$variant pytest -n 4 Tests/Python/functions || return; done
     RAFTORAL_FUNCTIONS='long reference' pytest -n 2 Tests/Python/functions -k idle
 }
+# The conformance cases with workers on each runtime, and the SDKs' generated tests at full length.
+runtimes() {
+    local newest name names broken=() tests=Tests/Python/functions
+    newest=$(FROM_CONDA=1 scripts/testing/conda-tool.sh python python) || not_run "it needs micromamba, for runtimes from conda-forge"
+    newest=$("$newest" -c 'import sys; print(sys.version_info.minor)')
+    read -ra names <<<"${RUNTIMES:-$(seq -s ' ' -f 'python=3.%g' 11 $((newest - 1))) python nodejs=20 nodejs minified bun deno generated}"
+    scripts/deps.sh nginx haproxy nghttp2-server || return
+    for name in "${names[@]}"; do
+        if [ "$name" = generated ]; then
+            # The part `functions` has the programs under kills.
+            RAFTORAL_FUNCTIONS=long pytest -n 2 "$tests"/test_generated_*.py --deselect "$tests"/test_generated_functions.py
+        else
+            RAFTORAL_FUNCTIONS=$name pytest -n 4 "$tests"/test_{*_cases,*_sagas,bound_compensations,recorded_histories,transport}.py \
+                -k 'not five_idle_minutes'
+        fi || broken+=("$name")
+    done
+    ((${#broken[@]} == 0)) || { echo "runtimes: failed with ${broken[*]}"; return 1; }
+}
 tutorials() { RAFTORAL_LONG_TUTORIALS=1 pytest Tests/Python/manual/test_tutorials.py; }
 address() { make sanitize KIND=address; }
 thread() { make sanitize KIND=thread; }
@@ -172,7 +191,7 @@ variants() { PYTEST_ADDOPTS+=" -m variant" scripts/test.sh xctest python simulat
 
 all=(variants dist packages cluster versions migration adapters examples tutorials simulate fuzz models kills churn cold equal temporal moving
     everything promotion splits failover image compose guide systemd kubernetes ui seaweedfs jwt login cutover bounds repairs address thread
-    benchmarks copies tenants exports functions soak)
+    benchmarks copies tenants exports functions runtimes soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

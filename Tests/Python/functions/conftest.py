@@ -3,6 +3,16 @@
 import pytest
 
 
+def pytest_collection_modifyitems(config, items):
+    """With another runtime, only the cases of its language run."""
+    from functions.sites import RUNTIMES
+
+    if RUNTIMES:
+        others = {item for item in items if not hasattr(item, "callspec") or item.callspec.params.get("language") not in RUNTIMES}
+        config.hook.pytest_deselected(items=list(others))
+        items[:] = [item for item in items if item not in others]
+
+
 @pytest.fixture(scope="module")
 def address(program, tmp_path_factory):
     from functions.sites import VARIANTS

@@ -12,6 +12,7 @@ import uuid
 import pytest
 import raftoral
 
+from functions import runtimes
 from functions.sealing import Sealing
 from support.grpc_proxy import channel_to
 from support.nodes import PATIENCE, Program, wait_for
@@ -19,10 +20,15 @@ from support.reference_data import REPOSITORY
 from support.temporal_player import Player
 
 # "long" adds the cases and sizes that take minutes. "reference" uses Temporal's server, and "library" the other transport.
+# A name from runtimes.py runs the workers of its language there.
 VARIANTS = os.environ.get("RAFTORAL_FUNCTIONS", "").split()
 IS_LONG = "long" in VARIANTS
+RUNTIMES = {runtimes.language_of(name): name for name in VARIANTS if runtimes.language_of(name)}
 needs_raftoral = pytest.mark.skipif("reference" in VARIANTS, reason="Temporal's server lacks this")
-PYTHON = ["env", f"PYTHONPATH={REPOSITORY / 'SDKs/Python'}:{REPOSITORY / 'Tests/Python'}", sys.executable, "-B"]
+PYTHON_PATH = f"PYTHONPATH={REPOSITORY / 'SDKs/Python'}:{REPOSITORY / 'Tests/Python'}"
+PYTHON = ["env", PYTHON_PATH, sys.executable, "-B"]
+# Hundreds of workers start, and each would compile the SDK again.
+CACHED_BYTECODE = ["PYTHONDONTWRITEBYTECODE=", f"PYTHONPYCACHEPREFIX={REPOSITORY / '.build/bytecode'}"]
 
 
 @functools.cache
@@ -42,7 +48,12 @@ def interpreter(language, packages=None):
 def command_of(language, name, packages=None):
     """The program `worker`, `outages`, `sagas` or `probe` of a language."""
     program = [REPOSITORY / f"Tests/TypeScript/{name}.js"] if language == "typescript" else ["-m", f"functions.python_{name}"]
-    return [*interpreter(language, packages), *program]
+    usual, runtime = interpreter(language, packages), RUNTIMES.get(language)
+    if packages:
+        return [*usual, *program]
+    if language == "python":
+        return ["env", PYTHON_PATH, *CACHED_BYTECODE, runtimes.python(runtime) if runtime else sys.executable, *program]
+    return list(runtimes.javascript(runtime, *program)) if runtime else [*usual, *program]
 
 
 class Site(contextlib.ExitStack):

@@ -1,3 +1,18 @@
+/**
+ * Gives a class what bundlers and package managers take away. A minifier changes its name, and a second copy of the package has
+ * another class, so `instanceof` goes by a global symbol. The user's subclasses keep the ordinary `instanceof`.
+ */
+function identify(kind: { prototype: object }, id: string, name = id): void {
+  const brand = Symbol.for(`raftoral.${id}`);
+  Object.defineProperty(kind, "name", { value: name });
+  Object.defineProperty(kind.prototype, brand, { value: true });
+  Object.defineProperty(kind, Symbol.hasInstance, {
+    value(this: unknown, value: unknown): boolean {
+      return this === kind ? brand in Object(value) : Function.prototype[Symbol.hasInstance].call(this, value);
+    },
+  });
+}
+
 class NamedError extends Error {
   constructor(message?: string, options?: { cause?: unknown }) {
     super(message, options);
@@ -7,7 +22,7 @@ class NamedError extends Error {
 
 /** A failure of the business. It ends a step without a retry, and fails the run unless the function catches it. */
 export class Failed extends NamedError {
-  /** The name under which others see it. The default is that of the class. */
+  /** The name under which others see it. The default is that of the class, which a minifier changes for a subclass. */
   readonly type: string;
   readonly details: readonly unknown[];
 
@@ -24,7 +39,7 @@ export class StepFailed extends Failed {}
 /** A run, a child or an update has no result. `type` may also be `Cancelled`, `Terminated` or `TimedOut`. */
 export class RunFailed extends Failed {}
 
-/** `Context.receive` has waited in vain. */
+/** Thrown when no signal arrives before the timeout of `Context.receive`. */
 export class TimedOut extends Failed {}
 
 /** The run is cancelled, or this branch has lost a race. Throw it again after cleaning up. */
@@ -51,6 +66,21 @@ export class CallError extends NamedError {
     super(`${code}: ${message}`);
   }
 }
+
+for (const [id, kind] of Object.entries({
+  Failed,
+  StepFailed,
+  RunFailed,
+  TimedOut,
+  Cancelled,
+  UsageError,
+  Mismatch,
+  CallError,
+})) {
+  identify(kind, id);
+}
+identify(Unstorable, "Unstorable", "UsageError");
+identify(Unfit, "Unfit", "UsageError");
 
 /** @internal What an error stands for, unless it is a bug. `Promise.any` wraps those of its promises. */
 export function intended(error: unknown): Failed | Cancelled | undefined {

@@ -1,17 +1,39 @@
 // The types of values that have been stored.
 
-/** A value as it returns from JSON: a `Date` has become a string. */
-export type Stored<T> = T extends Uint8Array
-  ? Uint8Array
-  : T extends { toJSON(): infer Converted }
-    ? Converted
-    : T extends bigint | symbol | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | ((...args: never[]) => unknown)
-      ? never
-      : T extends string | number | boolean
-        ? T
-        : T extends object
-          ? { [K in keyof T]: Stored<T[K]> }
-          : T;
+type Primitive = string | number | boolean | null | undefined;
+type Json = Primitive | readonly Json[] | { readonly [key: string]: Json };
+type Refused = symbol | RegExp | { readonly [Symbol.toStringTag]: string } | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>;
 
-/** Makes a function fail to compile if JSON cannot carry one of its parameters. */
-export type Carried<A extends unknown[]> = A extends never ? never : unknown;
+// An array has its own case, because a mapped type would expand a recursive one without end.
+type Converted<T, Lost> = T extends Primitive | Uint8Array
+  ? T
+  : T extends { toJSON(): infer Form }
+    ? Form extends { toJSON(): unknown }
+      ? Form
+      : Converted<Form, Lost>
+    : T extends bigint | Json
+      ? T
+      : T extends Refused | ((...args: never[]) => unknown)
+        ? Lost
+        : T extends readonly (infer Item)[]
+          ? Item[] extends T
+            ? "0" extends keyof T
+              ? { [K in keyof T]: Converted<T[K], Lost> }
+              : T extends unknown[]
+                ? Converted<Item, Lost>[]
+                : readonly Converted<Item, Lost>[]
+            : { [K in keyof T]: Converted<T[K], Lost> }
+          : T extends object
+            ? { [K in keyof T]: Converted<T[K], Lost> }
+            : T;
+
+/** A value as it comes back: a `Date` has become a string. Bytes and bigints keep their types. */
+export type Stored<T> = Converted<T, never>;
+
+/**
+ * Makes a function fail to compile if it would not get its parameters `A` as it declares them, such as a `Date` or a `Map`.
+ * A generic wrapper passes the check on to its callers: `body: ((ctx: Context, ...args: A) => Promise<R>) & Carried<A>`.
+ */
+export type Carried<A extends unknown[]> = [Converted<A, "lost">] extends [A]
+  ? unknown
+  : { "JSON cannot carry the type of a parameter: declare it as Stored<T>, or give a schema": never };

@@ -3,21 +3,27 @@
 import { UsageError } from "../errors";
 import type { Codec } from "../options";
 import { decode, encode, type Fields, type Init, Kind, Shape, typeOf } from "./protobuf";
-import type { Any, Header, Messages, Payload } from "./schema";
-import { checkSize, encodingOf } from "./values";
+import type { Any, Header, MarkerRecordedEventAttributes, Messages, Payload } from "./schema";
+import { checkSize, encodingOf, JSON_PLAIN, NOTES_KEY, PIN_MARKER, SEALED_NOTES_KEY } from "./values";
 
 export const TRACE_HEADER = "_tracer-data";
 export const SIGNALS_HEADER = "raftoral-signals";
 export const KEYS_HEADER = "raftoral-keys";
+// What the key and the lengths add to the notes in the metadata.
+const ENTRY_BYTE_COUNT = 32;
 // The server or other SDKs read these.
-const PLAIN = ["SearchAttributes", "Memo", "RecordMarkerCommandAttributes", "MarkerRecordedEventAttributes"];
+const PLAIN = ["SearchAttributes", "Memo", "UserMetadata"];
 
 /** For each `Any`, it adds a function to `repacks` that encodes its content again. */
-function* payloadsOf(name: string, message: unknown, repacks: (() => void)[]): Generator<Payload> {
+function* payloadsOf(name: string, message: unknown, repacks: (() => void)[]): Generator<Payload, void, undefined> {
   if (name === "Payload") {
     if (message && !encodingOf(message as Payload).startsWith("raftoral/")) yield message as Payload;
   } else if (name === "Header") {
     for (const key of [SIGNALS_HEADER, KEYS_HEADER]) yield* payloadsOf("Payload", (message as Header).fields[key], repacks);
+  } else if (name === "RecordMarkerCommandAttributes" || name === "MarkerRecordedEventAttributes") {
+    // No other marker holds a value of the user.
+    const { markerName, details } = message as MarkerRecordedEventAttributes;
+    if (markerName === PIN_MARKER) yield* details.value?.payloads ?? [];
   } else if (name === "Any") {
     const box = message as Any;
     const kind = box.typeUrl.split("/temporal.api.update.v1.")[1] as "Request" | undefined;
@@ -36,6 +42,13 @@ function* payloadsOf(name: string, message: unknown, repacks: (() => void)[]): G
   }
 }
 
+/** The notes pass the codec as a payload of their own, because a codec need not keep or encrypt metadata. */
+function apart(payload: Payload): Pick<Payload, "metadata" | "data">[] {
+  const { [NOTES_KEY]: notes, [SEALED_NOTES_KEY]: sealed, ...metadata } = payload.metadata;
+  const second = sealed ? decode("Payload", sealed) : notes && JSON_PLAIN(notes);
+  return [{ metadata, data: payload.data }, ...(second ? [{ metadata: { ...second.metadata }, data: second.data }] : [])];
+}
+
 /** Changes a decoded message in place. */
 export async function convert<N extends keyof Messages>(
   name: N,
@@ -47,14 +60,22 @@ export async function convert<N extends keyof Messages>(
   const repacks: (() => void)[] = [];
   const payloads = [...payloadsOf(name, message, repacks)];
   if (!payloads.length) return;
-  const changed = await codec[direction](payloads.map(({ metadata, data }) => ({ metadata, data })));
-  if (changed?.length !== payloads.length) {
-    throw new UsageError(`the codec has made ${changed?.length} payloads of ${payloads.length}: return one for each`);
+  const groups = payloads.map(apart);
+  const count = groups.flat().length;
+  const changed = await codec[direction](groups.flat());
+  if (changed?.length !== count) {
+    throw new UsageError(`the codec has made ${changed?.length} payloads of ${count}: return one for each`);
   }
+  let next = 0;
   for (const [index, payload] of payloads.entries()) {
-    const encoded = encode("Payload", changed[index] as Init<Payload>);
-    checkSize(encoded.length, "an encoded value", byteCountMax);
-    const { metadata, data } = decode("Payload", encoded);
+    const [encoded, sealed] = groups[index].map(() => encode("Payload", changed[next++] as Init<Payload>));
+    checkSize(encoded.length + (sealed ? sealed.length + ENTRY_BYTE_COUNT : 0), "an encoded value", byteCountMax);
+    let { metadata, data } = decode("Payload", encoded);
+    if (sealed) {
+      const notes = decode("Payload", sealed);
+      const isOpen = direction === "decode" || (encodingOf(notes) === "json/plain" && Object.keys(notes.metadata).length === 1);
+      metadata = { ...metadata, ...(isOpen ? { [NOTES_KEY]: notes.data } : { [SEALED_NOTES_KEY]: sealed }) };
+    }
     Object.assign(payload, { metadata, data });
   }
   for (const repack of repacks) repack();

@@ -3,7 +3,7 @@
 import { inspect, types } from "node:util";
 import { Failed, UsageError } from "../errors";
 import { decode, encode, has, type Init } from "./protobuf";
-import { FORMAT_1 } from "./rules";
+import { FORMAT_1, FORMAT_2, unfitResults } from "./rules";
 import type { Failure, Payloads } from "./schema";
 import { checkSize, sizeOf } from "./values";
 
@@ -18,8 +18,8 @@ const ENDINGS: Record<string, keyof Failure> = {
   Terminated: "terminatedFailureInfo",
 };
 const recorded = new WeakMap<object, Failure>();
-/** The errors of steps whose results do not fit their schemas. The diagnosis has a remedy for their type. */
-export const unfitResults = new WeakSet<object>();
+
+export { unfitResults };
 
 /** A failure from the history stays as it is, because a repair finds the failed step by it. */
 export function failureOf(error: unknown, rules = FORMAT_1, depth = 0): Init<Failure> {
@@ -32,7 +32,9 @@ export function newFailure(thrown: unknown, rules = FORMAT_1, depth = 0): Init<F
   let message = String(error.message).slice(0, FAILURE_TEXT_LENGTH_MAX);
   let details: Payloads | undefined;
   try {
-    details = error instanceof Failed ? rules.pack(error.details, "a detail of a failure") : undefined;
+    // To refuse a detail for a lost part would lose all of it.
+    const lenient = rules.isStrict ? FORMAT_2 : rules;
+    details = error instanceof Failed ? lenient.pack(error.details, "a detail of a failure") : undefined;
     if (details) checkSize(sizeOf(details), "the list of details", DETAIL_BYTE_COUNT_MAX);
   } catch (problem) {
     [message, details] = [`${message} (${problem})`, undefined];

@@ -1,11 +1,22 @@
-// How a run or a client writes and reads the user's values.
+// How a run or a client writes and reads the user's values. `what` names a value in messages.
 
-import type { Logger, Schema } from "../options";
+import { types } from "node:util";
+import { Unfit, Unstorable, UsageError } from "../errors";
+import type { Logger, Schema, Validation } from "../options";
+import { type Form, isPlain, ownBuffer, parse, pathText, Writer } from "./json";
+import { gapsOf, type Pin, Pinning } from "./pins";
 import type { Payload, Payloads } from "./schema";
-import { pack, take, validated } from "./values";
+import { BINARY, encodingOf, JSON_PLAIN, NOTES_KEY, pack, put, SEALED_NOTES_KEY, take } from "./values";
 
-export const PIN_MARKER = "raftoral/value";
+export { PIN_MARKER } from "./values";
 
+/** The different losses that one process logs. It is silent about further ones. */
+export const LOGGED_LOSS_COUNT_MAX = 1_000;
+const logged = new Set<string>();
+/** The errors of steps whose results do not fit their schemas. The diagnosis has a remedy for their type. */
+export const unfitResults = new WeakSet<object>();
+
+/** A run's record of what its reads have drawn. `key` names a stored value. */
 export interface Pins {
   readonly isReplaying: boolean;
   pinned(key: string): Payload | undefined;
@@ -16,7 +27,26 @@ export interface Reading {
   pins?: Pins;
   key?: string;
   isStep?: boolean;
+  logger?: Logger;
+  /** It is called before the promise rejects. A `catch` would delay the result, and so change the winner of a race. */
   onUnfit?: (error: Error) => void;
+}
+
+function logOnce(what: string, loss: string, logger: Logger = console): void {
+  const key = `${what} ${loss}`.replace(/#\d+|\[\d+\]/g, "");
+  if (logged.has(key) || logged.size >= LOGGED_LOSS_COUNT_MAX) return;
+  logged.add(key);
+  logger.warn(`${what} does not come back as it was stored: ${loss}. A strict app refuses this`);
+}
+
+function noted(payload: Payload, forms: Form[]): Payload {
+  if (!forms.length) return payload;
+  return { ...payload, metadata: { ...payload.metadata, [NOTES_KEY]: Buffer.from(JSON.stringify({ forms })) } };
+}
+
+function issueText({ message, path }: { message: string; path?: readonly unknown[] }): string {
+  const keys = path?.map((step) => (step as { key?: unknown })?.key ?? step);
+  return keys?.length ? `${pathText(keys.map((key) => (typeof key === "number" ? key : String(key))))}: ${message}` : message;
 }
 
 export class Rules {
@@ -25,12 +55,45 @@ export class Rules {
     readonly isStrict: boolean,
   ) {}
 
-  pack(values: readonly unknown[], _what: string, _logger?: Logger): Payloads {
-    return pack(...values);
+  /** Throws `Unstorable`. */
+  pack(values: readonly unknown[], what: string, logger?: Logger): Payloads {
+    return this.format === 1 ? pack(...values) : { payloads: values.map((value) => this.put(value, what, logger)) };
   }
 
+  private put(value: unknown, what: string, logger?: Logger): Payload {
+    if (value === undefined) return put(value);
+    let writer: Writer | undefined;
+    let text: string;
+    try {
+      if (isPlain(value)) return JSON_PLAIN(Buffer.from(JSON.stringify(value)));
+      if (types.isUint8Array(value)) return noted(BINARY(Buffer.from(value)), Buffer.isBuffer(value) ? [] : [[[], "Uint8Array"]]);
+      writer = new Writer();
+      text = writer.write(value) ?? "null";
+    } catch (error) {
+      const reason = `${pathText(writer?.path ?? [])}: ${(error as Error)?.message}`;
+      throw new Unstorable(`${what} cannot be stored: ${reason}. Use JSON's types, bigints and bytes`);
+    }
+    if (writer.loss && this.isStrict) {
+      throw new Unstorable(`${what} cannot be stored in a strict app: ${writer.loss}. Copy what you need into a plain object`);
+    }
+    if (writer.loss) logOnce(what, writer.loss, logger);
+    return noted(JSON_PLAIN(Buffer.from(text)), writer.forms);
+  }
+
+  /** Throws `Unfit` for a malformed value, and another `UsageError` for a wrong codec. */
   take(payload: Payload): unknown {
-    return take(payload);
+    if (this.format === 1) return take(payload);
+    const encoding = encodingOf(payload);
+    const notes = payload.metadata[NOTES_KEY];
+    if (payload.metadata[SEALED_NOTES_KEY]) throw new UsageError("a value is encoded: connect with the codec that wrote it");
+    // Bytes from elsewhere become a Buffer, which fits both types.
+    if (encoding === "binary/plain" && !notes) return ownBuffer(payload.data);
+    if (!encoding.startsWith("json/")) return take(payload);
+    try {
+      return parse(payload.data.toString(), (notes && JSON.parse(notes.toString()).forms) ?? []);
+    } catch (error) {
+      throw new Unfit(`a stored value is malformed: ${(error as Error).message}. Send it again as JSON`);
+    }
   }
 
   unpack(packed: Payloads): unknown {
@@ -41,17 +104,55 @@ export class Rules {
     return packed.payloads.map((payload) => this.take(payload));
   }
 
-  validated<T>(value: unknown, schema: Schema<T>, what: string, _reading: Reading = {}): Promise<T> {
-    return validated(value, schema, what);
+  /** It has exactly one `await`, because the number of microtasks decides the races of recorded runs. */
+  async validated<T>(value: unknown, schema: Schema<T>, what: string, reading: Reading = {}): Promise<T> {
+    const unfit = (reason: string) => new Unfit(`${what} does not fit its schema: ${reason}`);
+    try {
+      const validation = schema["~standard"].validate(value);
+      const result = await validation;
+      if (result.issues) {
+        throw unfit(result.issues.map((issue) => (this.format === 1 ? issue.message : issueText(issue))).join("; "));
+      }
+      const { pins, key = "" } = reading;
+      const box = { value: result.value };
+      const gaps = this.format === 2 && pins ? gapsOf({ value }, box) : [];
+      if (!pins || !gaps.length) return result.value;
+      const isRepeated = validation === result && gaps.some((gap) => gap.added.length);
+      const second = isRepeated ? (schema["~standard"].validate(value) as Validation<T>) : undefined;
+      const pinning = new Pinning(gaps, second, (problem, isCertain) => {
+        if (isCertain || this.isStrict) throw unfit(problem);
+        logOnce(what, problem, reading.logger);
+      });
+      const pinned = pins.pinned(key);
+      if (pinned || pins.isReplaying) {
+        return pinning.apply(pinned ? (take(pinned) as Pin) : { ignored: [], defaults: {} }, box).value as T;
+      }
+      const pin = pinning.record(this.isStrict);
+      if (pin) pins.pin(key, put(pin));
+      return result.value;
+    } catch (thrown) {
+      if (this.format === 1 && !(thrown instanceof Unfit)) throw thrown;
+      // A transformation that throws has refused the value, too.
+      const error = thrown instanceof Unfit ? thrown : unfit(String(thrown));
+      if (reading.isStep) unfitResults.add(error);
+      reading.onUnfit?.(error);
+      throw error;
+    }
   }
 }
 
-export const [FORMAT_1, FORMAT_2, STRICT] = [new Rules(1, false), new Rules(2, false), new Rules(2, true)];
+export const FORMAT_1 = new Rules(1, false);
+export const FORMAT_2 = new Rules(2, false);
+export const STRICT = new Rules(2, true);
 
+/** Whether a worker of format 1 would read these values otherwise. */
 export function hasNotes(packed: Payloads): boolean {
-  return packed.payloads.some((payload) => Object.keys(payload.metadata).length > 1);
+  return packed.payloads.some((payload) => NOTES_KEY in payload.metadata || encodingOf(payload) === "binary/plain");
 }
 
+/** The values as format 1 writes them, because a reset can change a run's format, but not its keys. */
 export function withoutNotes(packed: Payloads): Payloads {
-  return { payloads: packed.payloads.map(({ metadata: { encoding }, data }) => ({ metadata: { encoding }, data }) as unknown as Payload) };
+  return {
+    payloads: packed.payloads.map(({ metadata, data }) => ({ metadata: { encoding: metadata.encoding }, data }) as never),
+  };
 }

@@ -1,4 +1,5 @@
 // Values as Temporal's payloads: `json/plain`, `binary/plain`, and `binary/null` for `undefined`.
+// This is all of history format 1, and serves the SDK's own values.
 
 import { Unfit, Unstorable, UsageError } from "../errors";
 import type { Schema } from "../options";
@@ -7,7 +8,11 @@ import type { Payload, Payloads } from "./schema";
 // What a payload's encoding and lengths add to its data.
 const FRAME_BYTE_COUNT = 40;
 const NOTHING = Buffer.alloc(0);
-const [JSON_PLAIN, BINARY, NULL] = ["json/plain", "binary/plain", "binary/null"].map(labelled);
+export const NOTES_KEY = "raftoral-notes";
+/** The notes as a codec has encoded them. */
+export const SEALED_NOTES_KEY = "raftoral-sealed-notes";
+export const PIN_MARKER = "raftoral/value";
+export const [JSON_PLAIN, BINARY, NULL] = ["json/plain", "binary/plain", "binary/null"].map(labelled);
 
 export function labelled(encoding: string): (data: Buffer) => Payload {
   const metadata = { encoding: Buffer.from(encoding) };
@@ -67,7 +72,12 @@ export async function validated<T>(value: unknown, schema: Schema<T>, what: stri
 }
 
 export function sizeOf(packed: Payloads): number {
-  return packed.payloads.reduce((sum, payload) => sum + FRAME_BYTE_COUNT + payload.data.length, 0);
+  let size = 0;
+  for (const { metadata, data } of packed.payloads) {
+    const notes = metadata[NOTES_KEY] ?? metadata[SEALED_NOTES_KEY];
+    size += FRAME_BYTE_COUNT + data.length + (notes ? FRAME_BYTE_COUNT + notes.length : 0);
+  }
+  return size;
 }
 
 export function checkSize(size: number, what: string, byteCountMax: number): void {

@@ -1,0 +1,140 @@
+// Keeps what a schema makes of a value the same in each replay, where the data does not determine it.
+//
+// The first read records a pin: the defaults that the schema has drawn, and the keys that it has dropped. A replay takes those
+// defaults. If it drops a further key, that field may have been renamed.
+
+import { isDeepStrictEqual, types } from "node:util";
+import { type Entries, type Form, isRecord, type Path, parse, pathText, Writer } from "./json";
+
+export interface Pin {
+  ignored: string[];
+  /** By path. `null` stands for a default that cannot be stored. */
+  defaults: Record<string, [text: string, forms: Form[]] | null>;
+}
+
+/** An object whose keys the schema has changed. */
+interface Gap {
+  path: Path;
+  input: Entries;
+  output: Entries;
+  added: string[];
+  dropped: string[];
+}
+
+export function gapsOf(input: unknown, output: unknown, path: Path = [], gaps: Gap[] = []): Gap[] {
+  if (input === output) return gaps;
+  if (Array.isArray(input) && Array.isArray(output)) {
+    for (const [index, item] of input.entries()) gapsOf(item, output[index], [...path, index], gaps);
+  } else if (isRecord(input) && isRecord(output)) {
+    const added = Object.keys(output).filter((key) => output[key] !== undefined && input[key] === undefined);
+    const dropped = Object.keys(input).filter((key) => !Object.hasOwn(output, key));
+    if (added.length || dropped.length) gaps.push({ path, input, output, added, dropped });
+    for (const key of Object.keys(input)) gapsOf(input[key], output[key], [...path, key], gaps);
+  }
+  return gaps;
+}
+
+/** A clock can give the same value twice. */
+function hasTime(value: unknown): boolean {
+  if (isRecord(value) || Array.isArray(value)) return Object.values(value).some(hasTime);
+  return (
+    types.isDate(value) || (typeof value === "number" ? value > 1e9 : typeof value === "string" && /^\d{4}-\d\d/.test(value))
+  );
+}
+
+function written(value: unknown): Pin["defaults"][string] {
+  try {
+    const writer = new Writer(true);
+    const text = writer.write(value) ?? "null";
+    return isDeepStrictEqual(parse(text, writer.forms), value) ? [text, writer.forms] : null;
+  } catch {
+    return null;
+  }
+}
+
+/** The items of an array share this key, so that a pin does not grow with it. */
+function sharedKey(path: Path): string {
+  return JSON.stringify(path.map((step) => (typeof step === "number" ? null : step)));
+}
+
+/** Copies what the schema has frozen along the path. */
+function assigned(holder: Entries, [key, ...rest]: Path, value: unknown): Entries {
+  const own = Object.isFrozen(holder) ? ((Array.isArray(holder) ? [...holder] : { ...holder }) as Entries) : holder;
+  own[key] = rest.length ? assigned(own[key] as Entries, rest, value) : value;
+  return own;
+}
+
+/** Values stand in a box `{ value }`, because the whole value may be a default. */
+export class Pinning {
+  constructor(
+    private readonly gaps: Gap[],
+    /** What the schema has made of the same data a second time, unless it is asynchronous. */
+    private readonly second: unknown,
+    /** It throws if the problem is certain, or the run is strict. */
+    private readonly report: (problem: string, isCertain: boolean) => void,
+  ) {}
+
+  private isDrawn({ path, input, output }: Gap, key: string): boolean {
+    const again = [...path, key].reduce<unknown>((holder, step) => (holder as Entries | undefined)?.[step], this.second);
+    if (typeof output[key] === "function" || Object.values(input).includes(output[key])) return this.differs(output[key], again);
+    return hasTime(output[key]) || this.differs(output[key], again);
+  }
+
+  private differs(value: unknown, again: unknown): boolean {
+    return typeof value !== "function" && this.second !== undefined && !isDeepStrictEqual(value, again);
+  }
+
+  /** A strict run also keeps the constants, which the next release may change. */
+  record(isStrict: boolean): Pin | undefined {
+    const ignored = new Set<string>();
+    const columns = new Map<string, { path: Path; value: unknown; isDrawn: boolean }[]>();
+    for (const gap of this.gaps) {
+      for (const key of gap.dropped) ignored.add(key);
+      for (const key of gap.added) {
+        const path = [...gap.path, key];
+        const column = columns.get(sharedKey(path)) ?? [];
+        column.push({ path, value: gap.output[key], isDrawn: this.isDrawn(gap, key) });
+        columns.set(sharedKey(path), column);
+      }
+    }
+    const defaults: Pin["defaults"] = {};
+    for (const [shared, column] of columns) {
+      const isConstant = column.every(({ value }) => isDeepStrictEqual(value, column[0].value));
+      if (this.second !== undefined && !(isStrict && isConstant) && !column.some(({ isDrawn }) => isDrawn)) continue;
+      for (const { path, value, isDrawn } of isConstant ? [column[0]] : column) {
+        const stored = written(value);
+        defaults[isConstant ? shared : JSON.stringify(path)] = stored;
+        if (!stored && isDrawn) this.report(`${pathText(path.slice(1))} has a drawn default that cannot be stored`, false);
+      }
+    }
+    return ignored.size || Object.keys(defaults).length ? { ignored: [...ignored], defaults } : undefined;
+  }
+
+  apply(pin: Pin, given: Entries): Entries {
+    const ignored = new Set(pin.ignored);
+    let box = given;
+    for (const gap of this.gaps) {
+      for (const key of gap.dropped) if (!ignored.has(key)) this.checkLost(gap, key);
+      for (const key of gap.added) {
+        const path = [...gap.path, key];
+        const stored = pin.defaults[JSON.stringify(path) in pin.defaults ? JSON.stringify(path) : sharedKey(path)];
+        const name = pathText(path.slice(1));
+        if (stored) {
+          const value = parse(...stored);
+          if (typeof value !== typeof gap.output[key]) this.report(`${name} had a default of another type; keep that type`, true);
+          box = assigned(box, path, value);
+        } else if (stored === undefined && this.isDrawn(gap, key)) {
+          this.report(`${name} is new, and each replay would draw another default; give it a constant one`, true);
+        }
+      }
+    }
+    return box;
+  }
+
+  private checkLost({ path, input, output, added }: Gap, key: string): void {
+    // The schema has moved the value to its new name.
+    if (added.some((name) => isDeepStrictEqual(output[name], input[key]))) return;
+    const isRenamed = added.some((name) => output[name] === null || typeof output[name] === typeof input[key]);
+    this.report(`${pathText([...path.slice(1), key])} is now dropped; keep that field, or move it to its new name`, isRenamed);
+  }
+}

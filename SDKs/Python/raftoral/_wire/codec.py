@@ -4,8 +4,11 @@ import inspect
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
+from google.protobuf.message import Message
+
 from .._errors import UsageError
-from .messages import Message, message_type
+from . import schema as pb
+from .values import NOTES_KEY, PIN_MARKER, SEALED_NOTES_KEY
 
 if TYPE_CHECKING:
 
@@ -21,13 +24,14 @@ if TYPE_CHECKING:
         def FromString(cls, data: bytes) -> "Payload": ...
 
 else:
-    Payload = message_type("common.v1.Payload")
+    Payload = pb.Payload
 
 TRACE_HEADER = "_tracer-data"
 SIGNALS_HEADER = "raftoral-signals"
 KEYS_HEADER = "raftoral-keys"
 # The server or other SDKs read these.
-_PLAIN = {"SearchAttributes", "Memo", "RecordMarkerCommandAttributes", "MarkerRecordedEventAttributes"}
+_PLAIN = {"SearchAttributes", "Memo", "UserMetadata"}
+_JSON = {"encoding": b"json/plain"}
 
 
 class Codec(Protocol):
@@ -37,17 +41,22 @@ class Codec(Protocol):
     def decode(self, payloads: Sequence[Any], /) -> Sequence[Any] | Awaitable[Sequence[Any]]: ...
 
 
-def payloads_of(message: Message, boxes: list[tuple[Message, Message]]) -> Iterator[Message]:
+def payloads_of(message: Message, boxes: list[tuple[Any, Message]]) -> Iterator[pb.Payload]:
     """Yields the payloads. Adds each `Any` to `boxes`, with its unpacked content."""
     name = message.DESCRIPTOR.name
-    if name == "Payload":
+    if isinstance(message, pb.Payload):
         if not message.metadata.get("encoding", b"").startswith(b"raftoral/"):
             yield message
-    elif name == "Header":
+    elif isinstance(message, pb.Header):
         yield from (payload for key, payload in message.fields.items() if key in (SIGNALS_HEADER, KEYS_HEADER))
+    elif isinstance(message, pb.RecordMarkerCommandAttributes | pb.MarkerRecordedEventAttributes):
+        # No other marker holds a value of the user.
+        if message.marker_name == PIN_MARKER:
+            yield from message.details["value"].payloads
     elif name == "Any":
-        if kind := message.type_url.partition("/temporal.api.update.")[2]:
-            boxes.append((message, message_type(f"update.{kind}").FromString(message.value)))
+        box: Any = message
+        if kind := box.type_url.partition("/temporal.api.update.v1.")[2]:
+            boxes.append((box, getattr(pb, kind).FromString(box.value)))
             yield from payloads_of(boxes[-1][1], boxes)
     elif name not in _PLAIN:
         for field, value in message.ListFields():
@@ -58,16 +67,35 @@ def payloads_of(message: Message, boxes: list[tuple[Message, Message]]) -> Itera
                         yield from payloads_of(part, boxes)
 
 
+def _apart(payload: pb.Payload) -> list[pb.Payload]:
+    """The notes pass the codec as a payload of their own, because a codec need not keep or encrypt metadata."""
+    metadata = dict(payload.metadata)
+    sealed, notes = metadata.pop(SEALED_NOTES_KEY, None), metadata.pop(NOTES_KEY, None)
+    if not sealed and not notes:
+        return [payload]
+    second = pb.Payload.FromString(sealed) if sealed else pb.Payload(metadata=_JSON, data=notes or b"")
+    return [pb.Payload(metadata=metadata, data=payload.data), second]
+
+
 async def convert(message: Message, change: Callable[[Sequence[Any]], Any]) -> None:
     """Changes the message in place."""
-    boxes: list[tuple[Message, Message]] = []
+    boxes: list[tuple[Any, Message]] = []
     if not (payloads := list(payloads_of(message, boxes))):
         return
-    changed = change(list(payloads))
+    groups = [_apart(payload) for payload in payloads]
+    changed = change([part for group in groups for part in group])
     encoded = [payload.SerializeToString() for payload in (await changed if inspect.isawaitable(changed) else changed)]
-    if len(encoded) != len(payloads):
-        raise UsageError(f"the codec has made {len(encoded)} payloads of {len(payloads)}: return one for each")
-    for payload, data in zip(payloads, encoded, strict=True):
-        payload.ParseFromString(data)
+    if len(encoded) != (count := sum(map(len, groups))):
+        raise UsageError(f"the codec has made {len(encoded)} payloads of {count}: return one for each")
+    parts = iter(encoded)
+    for payload, group in zip(payloads, groups, strict=True):
+        was_sealed = SEALED_NOTES_KEY in payload.metadata
+        payload.ParseFromString(next(parts))
+        if len(group) > 1:
+            notes = pb.Payload.FromString(sealed := next(parts))
+            if was_sealed or dict(notes.metadata) == _JSON:
+                payload.metadata[NOTES_KEY] = notes.data
+            else:
+                payload.metadata[SEALED_NOTES_KEY] = sealed
     for box, content in boxes:
         box.value = content.SerializeToString()

@@ -5,9 +5,9 @@ import traceback
 from typing import Any, TypeVar
 
 from .._errors import Failed, Reported, Unfit, Unstorable, UsageError
+from . import schema as pb
 from . import values
-from .messages import Message, message_type
-from .rules import FORMAT_1, Rules
+from .rules import FORMAT_1, FORMAT_2, Rules
 
 # The characters of a failure's message, and of its traceback. The rest is cut.
 FAILURE_TEXT_LENGTH_MAX = 8_000
@@ -19,7 +19,7 @@ _UNFIT_RESULT = "UnfitResult"
 _OWN_FOLDER = os.path.dirname(os.path.dirname(__file__)) + os.sep
 _ENDINGS = {"timeout_failure_info": "TimedOut", "canceled_failure_info": "Cancelled", "terminated_failure_info": "Terminated"}
 
-Failure = message_type("failure.v1.Failure")
+Failure = pb.Failure
 E = TypeVar("E", bound=Reported)
 
 
@@ -34,12 +34,12 @@ def _text(value: object) -> str:
         return "(its __str__ fails)"
 
 
-def failure_of(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0) -> Message:
+def failure_of(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0) -> pb.Failure:
     """A failure from the history stays as it is, so that the run's failure names its step."""
     return error._failure if isinstance(error, Reported) and error._failure is not None else new_failure(error, rules, depth)
 
 
-def new_failure(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0) -> Message:
+def new_failure(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0) -> pb.Failure:
     frames = [frame for frame in traceback.extract_tb(error.__traceback__) if not is_own_file(frame.filename)]
     failure = Failure(
         message=_text(error.message or error if isinstance(error, Failed) else error)[:FAILURE_TEXT_LENGTH_MAX],
@@ -49,7 +49,8 @@ def new_failure(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0) -
     if isinstance(error, Failed):
         failure.application_failure_info.type = _text(error.type or type(error).__name__)
         try:
-            details = rules.pack_all(error.details, "a detail of a failure")
+            # To refuse a detail for a lost part would lose all of it.
+            details = (FORMAT_2 if rules.is_strict else rules).pack_all(error.details, "a detail of a failure")
             values.check_size(details, "the list of details", DETAIL_BYTE_COUNT_MAX)
             failure.application_failure_info.details.CopyFrom(details)
         except UsageError as problem:
@@ -58,19 +59,21 @@ def new_failure(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0) -
         failure.application_failure_info.type = UsageError.__name__
     if not depth and (step_id := vars(error).get("_unfit_step_id")):
         failure.application_failure_info.type = _UNFIT_RESULT
-        failure.message = f"the value of {step_id} does not fit its type hint: {' '.join(failure.message.split())}"
+        if not isinstance(error, Unfit):
+            failure.message = f"the value of {step_id} does not fit its type hint: {' '.join(failure.message.split())}"
     if error.__cause__ is not None and depth < _CAUSE_COUNT_MAX:
         failure.cause.CopyFrom(failure_of(error.__cause__, rules, depth + 1))
     return failure
 
 
-def ending(kind: str, message: str) -> Message:
+def ending(kind: str, message: str) -> pb.Failure:
     """A failure for an end that has none. `kind` becomes the `type` of its exception."""
     info = next((name for name, known in _ENDINGS.items() if known == kind), None)
-    return Failure(message=message, **({info: {}} if info else {"application_failure_info": {"type": kind}}))
+    fields: dict[str, Any] = {info: {}} if info else {"application_failure_info": {"type": kind}}
+    return pb.Failure(message=message, **fields)
 
 
-def error_of(kind: type[E], subject: str, failure: Message, rules: Rules = FORMAT_1) -> E:
+def error_of(kind: type[E], subject: str, failure: pb.Failure, rules: Rules = FORMAT_1) -> E:
     cause = failure
     while cause.WhichOneof("failure_info") in ("activity_failure_info", "child_workflow_execution_failure_info"):
         cause = cause.cause
@@ -79,7 +82,7 @@ def error_of(kind: type[E], subject: str, failure: Message, rules: Rules = FORMA
         details = [rules.take(payload, Any, "a detail of a failure") for payload in info.details.payloads]
     except (UsageError, ValueError):
         details = []
-    error = kind(cause.message, *details, type=info.type or _ENDINGS.get(cause.WhichOneof("failure_info"), "Failed"))
+    error = kind(cause.message, *details, type=info.type or _ENDINGS.get(cause.WhichOneof("failure_info") or "", "Failed"))
     error._failure, error._subject = failure, subject
     if cause.stack_trace:
         error.add_note(f"It was raised at:\n{cause.stack_trace.rstrip()}")

@@ -1,21 +1,59 @@
-"""How a run or a client writes and reads the user's values."""
+"""How a run or a client writes and reads the user's values. `what` names a value in messages."""
 
+import contextlib
+import functools
 import hashlib
+import json
+import types
 from collections.abc import Sequence
 from typing import Any, Protocol
 
+from .._errors import Unfit, Unstorable, UsageError, log
+from . import schema as pb
 from . import values
-from .messages import Message, Payloads
+from .stored import notes
+from .stored.annotations import annotations
+from .stored.gaps import records_in
+from .stored.hints import ANY, Hint, hint_of
+from .stored.pins import Pin
+from .stored.reader import Reader
+from .stored.results import call_hint
+from .stored.shapes import ATOMS, Problem
+from .values import NOTES_KEY, Parameters
 
+# The hint of a value whose reader names the type.
 UNKNOWN: Any = object()
-PIN_MARKER = "raftoral/value"
+PIN_MARKER = values.PIN_MARKER
+# The different losses that one process logs. It is silent about further ones.
+LOGGED_LOSS_COUNT_MAX = 1_000
+_logged: set[tuple[object, ...]] = set()
 
 
 class Pins(Protocol):
+    """A run's record of what its reads have drawn. `key` names a stored value."""
+
     @property
     def is_replaying(self) -> bool: ...
-    def pinned(self, key: str, /) -> Message | None: ...
-    def pin(self, key: str, payload: Message, /) -> None: ...
+    def pinned(self, key: str, /) -> pb.Payload | None: ...
+    def pin(self, key: str, payload: pb.Payload, /) -> None: ...
+
+
+def _log_once(what: str, problem: Problem) -> None:
+    key = (what.partition("#")[0], problem.reason, *(step for step in problem.path if isinstance(step, str)))
+    if key not in _logged and len(_logged) < LOGGED_LOSS_COUNT_MAX:
+        _logged.add(key)
+        log.warning("%s does not come back as it was stored: %s. A strict app refuses this", what, problem)
+
+
+def _readable(source: Any, what: str) -> Hint:
+    try:
+        hint = ANY if source is None or source is type(None) else hint_of(source)
+        if hint.is_readable:
+            return hint
+    except NameError as error:
+        raise UsageError(f"the type hint of {what} is needed at run time, but {error}: import it in its module") from None
+    remedy = "use JSON's types, a dataclass or a model, and name its class" if values.HAS_PYDANTIC else "install pydantic"
+    raise UsageError(f"{what} cannot be stored and read as {hint}: {remedy}")
 
 
 class Rules:
@@ -23,42 +61,134 @@ class Rules:
         self.format, self.is_strict = format, is_strict
 
     def result_hint(self, function: Any, args: Sequence[Any] = (), kwargs: dict[str, Any] | None = None) -> Any:
-        return values.result_hint(function)
+        """Raises `UsageError` if no result of this call could be read."""
+        if self.format == 1:
+            return values.result_hint(function)
+        if type(function) is types.FunctionType and not hasattr(function, "__wrapped__"):
+            hint = annotations(function).get("return", Any)
+            if hint is None or hint is Any or type(hint) is type and hint in values.JSON_TYPES:
+                return hint
+        hint = call_hint(function, args, kwargs or {})
+        _readable(hint, f"the result of {getattr(function, '__name__', None) or values.unwrapped(function).__name__}")
+        return hint
 
-    def put(self, value: object, payload: Message, hint: Any, what: str) -> None:
-        values.put(value, payload)
+    def put(self, value: object, payload: pb.Payload, hint: Any, what: str) -> None:
+        """Raises `Unstorable`."""
+        is_atom = type(value) in ATOMS and (hint is type(value) or hint is Any or hint is UNKNOWN)
+        if is_atom or value is None or self.format == 1 or isinstance(value, bytes):
+            return values.put(value, payload)
+        declared = None if hint is UNKNOWN else ANY if hint is None or hint is type(None) else hint_of(hint)
+        try:
+            stored = notes.write(value, declared, self.is_strict)
+        except Problem as problem:
+            raise Unstorable(f"{what} cannot be stored: {problem}. Use JSON's types, a dataclass or a model") from None
+        if stored.loss and self.is_strict:
+            remedy = "Name its exact class in the type hint, or leave that part out"
+            raise Unstorable(f"{what} cannot be stored in a strict app: {stored.loss}. {remedy}")
+        if stored.loss:
+            _log_once(what, stored.loss)
+        values.put_json(stored.data, payload)
+        if stored.notes:
+            payload.metadata[NOTES_KEY] = stored.notes
 
-    def pack(self, value: object, hint: Any, what: str) -> Message:
-        self.put(value, (packed := Payloads()).payloads.add(), hint, what)
+    def pack(self, value: object, hint: Any, what: str) -> pb.Payloads:
+        self.put(value, (packed := pb.Payloads()).payloads.add(), hint, what)
         return packed
 
-    def pack_all(self, items: Sequence[object], what: str) -> Message:
-        return values.pack(*items)
+    def pack_all(self, items: Sequence[object], what: str) -> pb.Payloads:
+        packed = pb.Payloads()
+        for item in items:
+            self.put(item, packed.payloads.add(), UNKNOWN, what)
+        return packed
 
-    def take(self, payload: Message, hint: Any, what: str, pins: Pins | None = None, key: str = "") -> Any:
-        return values.take(payload, hint)
+    def pack_arguments(self, parameters: Parameters, args: Sequence[object], kwargs: dict[str, Any], what: str) -> pb.Payloads:
+        packed = pb.Payloads()
+        for index, item in enumerate(parameters.bound(args, kwargs)):
+            try:
+                hint = parameters.hint(index) if parameters.declares(index) else UNKNOWN
+            except UsageError:
+                # Only the worker must be able to evaluate the hints.
+                hint = UNKNOWN
+            self.put(item, packed.payloads.add(), hint, what)
+        return packed
 
-    def unpack(self, packed: Message, hint: Any, what: str, pins: Pins | None = None, key: str = "") -> Any:
-        return values.unpack(packed, hint)
+    def take(self, payload: pb.Payload, hint: Any, what: str, pins: Pins | None = None, key: str = "", is_own: bool = False) -> Any:
+        """Raises `Unfit` for a wrong value, and another `UsageError` for a wrong hint or codec.
 
-    def step_result(self, step_id: str, packed: Message, hint: Any, pins: Pins | None = None) -> Any:
-        return values.step_result(step_id, packed, hint)
+        With `is_own`, the hint is the one with which the value was written, unless the code has changed.
+        """
+        metadata = payload.metadata
+        if self.format == 1 or not metadata.get("encoding", b"").startswith(b"json/"):
+            return values.take(payload, hint)
+        noted = b""
+        if len(metadata) > 1:
+            if values.SEALED_NOTES_KEY in metadata:
+                raise UsageError(f"{what} is encoded: connect with the codec that wrote it")
+            noted = metadata.get(NOTES_KEY, b"")
+        try:
+            if not noted and (hint is Any or type(hint) is type and hint in values.JSON_TYPES):
+                value = json.loads(payload.data.decode())
+                if hint is Any or type(value) is hint:
+                    return value
+            declared = _readable(hint, what)
+            value, reader = notes.read(payload.data, noted, declared, self.is_strict, is_own)
+            if is_own and reader.was_exact and reader.conversion_count:
+                self._doubt(what, Problem(f"was stored with other types than {declared} has now; keep the former ones"))
+            if (reader.conversion_count or reader.incomplete) and declared.records:
+                self._settle(value, json.loads(payload.data), declared, reader, what, pins, key)
+            return value
+        except (Problem, ValueError, RecursionError) as problem:
+            raise Unfit(f"{what} does not fit its type hint: {problem}") from None
 
-    def pack_arguments(self, parameters: values.Parameters, args: Sequence[object], kwargs: dict[str, Any], what: str) -> Message:
-        return parameters.pack(args, kwargs)
+    def _settle(self, value: Any, data: Any, hint: Hint, reader: Reader, what: str, pins: Pins | None, key: str) -> None:
+        pinned = pins.pinned(key) if pins else None
+        recorded = values.take(pinned) if pinned is not None else {} if pins and pins.is_replaying else None
+        pin = Pin(recorded, reader, functools.partial(self._doubt, what))
+        for found in filter(pin.concerns, records_in(value, data, hint)):
+            pin.check(found)
+            if pins:
+                pin.settle(found)
+        if pins and (content := pin.content()):
+            pins.pin(key, values.pack(content).payloads[0])
+
+    def _doubt(self, what: str, problem: Problem) -> None:
+        if self.is_strict:
+            raise problem
+        _log_once(what, problem)
+
+    def unpack(self, packed: pb.Payloads, hint: Any, what: str, pins: Pins | None = None, key: str = "") -> Any:
+        payloads = packed.payloads
+        return self.take(payloads[0], hint, what, pins, key) if payloads else None
+
+    def step_result(self, step_id: str, packed: pb.Payloads, hint: Any, pins: Pins | None = None) -> Any:
+        """The error of a result that does not fit names the step for the diagnosis."""
+        try:
+            payloads = packed.payloads
+            return self.take(payloads[0], hint, f"the value of {step_id}", pins, step_id, True) if payloads else None
+        except ValueError as error:
+            vars(error)["_unfit_step_id"] = step_id
+            raise
 
     def unpack_arguments(
-        self, parameters: values.Parameters, packed: Message, what: str, pins: Pins | None = None, key: str = ""
+        self, parameters: Parameters, packed: pb.Payloads, what: str, pins: Pins | None = None, key: str = ""
     ) -> list[Any]:
-        return parameters.unpack(packed)
+        payloads = packed.payloads
+        if len(payloads) != len(parameters.all):
+            parameters.signature.bind(*payloads)
+        return [self.take(one, parameters.hint(index), what, pins, f"{key} {index}", True) for index, one in enumerate(payloads)]
 
 
 FORMAT_1, FORMAT_2, STRICT = Rules(1, False), Rules(2, False), Rules(2, True)
 
 
-def has_notes(packed: Message) -> bool:
-    return any(len(payload.metadata) > 1 for payload in packed.payloads)
+def has_notes(packed: pb.Payloads) -> bool:
+    return any(NOTES_KEY in payload.metadata for payload in packed.payloads)
 
 
-def digest(parameters: values.Parameters, args: Sequence[object], kwargs: dict[str, Any], packed: Message) -> str:
+def digest(parameters: Parameters, args: Sequence[object], kwargs: dict[str, Any], packed: pb.Payloads) -> str:
+    """The digest of arguments as format 1 writes them, because a reset can change a run's format, but not its keys."""
+    if has_notes(packed):
+        packed = pb.Payloads(payloads=[pb.Payload(data=payload.data) for payload in packed.payloads])
+        with contextlib.suppress(Unstorable):
+            packed = values.pack(*parameters.bound(args, kwargs))
     return hashlib.sha256(packed.SerializeToString(deterministic=True)).hexdigest()

@@ -1,4 +1,7 @@
-"""Values as Temporal's payloads: `json/plain`, `binary/plain` and `binary/null`. Pydantic converts all but JSON's own types."""
+"""Values as Temporal's payloads: `json/plain`, `binary/plain` and `binary/null`.
+
+This is all of history format 1, and serves the SDK's own values. Pydantic converts all but JSON's own types.
+"""
 
 import functools
 import importlib.util
@@ -9,27 +12,39 @@ import typing
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import Any
 
+from google.protobuf.message import Message
+
 from .._errors import Unstorable, UsageError
-from .messages import Message, Payloads
+from . import schema as pb
+from .stored.annotations import annotations, resolved, signature
+from .stored.annotations import unwrapped as unwrapped  # noqa: PLC0414
 
 HAS_PYDANTIC = importlib.util.find_spec("pydantic") is not None
-_JSON_LABEL = Payloads(payloads=[{"metadata": {"encoding": b"json/plain"}}]).payloads[0].SerializeToString()
-_JSON_TYPES = {int, float, str, bool, list, dict, type(None)}
+NOTES_KEY = "raftoral-notes"
+# The notes as a codec has encoded them.
+SEALED_NOTES_KEY = "raftoral-sealed-notes"
+PIN_MARKER = "raftoral/value"
+_JSON_LABEL = pb.Payload(metadata={"encoding": b"json/plain"}).SerializeToString()
+JSON_TYPES = {int, float, str, bool, list, dict, type(None)}
 
 
-def _jsonable(value: object) -> object:
+def jsonable(value: object) -> Any:
     if not HAS_PYDANTIC:
         raise TypeError(f"{type(value).__name__} is no type of JSON, and pydantic is not installed")
     from pydantic_core import to_jsonable_python
 
     # An alias may hold for only one direction, whereas a name holds for both.
     converted = to_jsonable_python(value, by_alias=False, round_trip=True)
-    if "'**********'" in repr(converted) and "Secret" in repr(value):
-        raise ValueError("pydantic would replace its secret by asterisks; read secrets within the step that needs them")
+    check_secret(value, converted)
     return converted
 
 
-_to_json = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan=False, default=_jsonable).encode
+def check_secret(value: object, converted: object) -> None:
+    if "'**********'" in repr(converted) and "Secret" in repr(value):
+        raise ValueError("pydantic would replace its secret by asterisks; read secrets within the step that needs them")
+
+
+_to_json = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan=False, default=jsonable).encode
 
 
 def to_json(value: object) -> bytes:
@@ -38,28 +53,32 @@ def to_json(value: object) -> bytes:
             text = _to_json(value)
         except TypeError:
             # `default` is not asked about the keys of a dictionary.
-            text = _to_json(_jsonable(value))
+            text = _to_json(jsonable(value))
         # A lone surrogate becomes the escape that JSON has for it.
         return text.encode(errors="backslashreplace")
     except Exception as error:
         raise Unstorable(
-            f"a value of the type {type(value).__name__} cannot be stored: {error}. Use JSON's types, bytes, or what pydantic converts"
+            f"a value of the type {type(value).__name__} cannot be stored: {error}. Use JSON's types, a dataclass or a model"
         ) from error
 
 
-def put(value: object, payload: Message) -> None:
+def put(value: object, payload: pb.Payload) -> None:
     if value is None:
         payload.metadata["encoding"] = b"binary/null"
     elif isinstance(value, bytes):
         payload.metadata["encoding"] = b"binary/plain"
         payload.data = value
     else:
-        payload.MergeFromString(_JSON_LABEL)
-        payload.data = to_json(value)
+        put_json(to_json(value), payload)
 
 
-def pack(*values: object) -> Message:
-    packed = Payloads()
+def put_json(data: bytes, payload: pb.Payload) -> None:
+    payload.MergeFromString(_JSON_LABEL)
+    payload.data = data
+
+
+def pack(*values: object) -> pb.Payloads:
+    packed = pb.Payloads()
     for value in values:
         put(value, packed.payloads.add())
     return packed
@@ -72,7 +91,7 @@ def check_size(message: Message, what: str, byte_count_max: int) -> None:
 
 def _is_of_json(hint: Any) -> bool:
     if (origin := typing.get_origin(hint)) is None:
-        return hint in _JSON_TYPES or hint is Any
+        return hint in JSON_TYPES or hint is Any
     parts = typing.get_args(hint)
     if origin is dict and parts and parts[0] not in (str, Any):
         return False
@@ -92,7 +111,7 @@ def _reader(hint: Any) -> Callable[[bytes], Any]:
     raise UsageError(f"only pydantic can read a stored value as {hint}: install it")
 
 
-def take(payload: Message, hint: Any = Any) -> Any:
+def take(payload: pb.Payload, hint: Any = Any) -> Any:
     encoding = payload.metadata.get("encoding", b"")
     if encoding == b"binary/null":
         return None
@@ -100,7 +119,7 @@ def take(payload: Message, hint: Any = Any) -> Any:
         return payload.data
     if not encoding.startswith(b"json/"):
         raise UsageError(f"a value has the encoding {encoding!r}: connect with the codec that wrote it")
-    if hint is Any or type(hint) is type and hint in _JSON_TYPES:
+    if hint is Any or type(hint) is type and hint in JSON_TYPES:
         value = json.loads(payload.data.decode())
         if hint is Any or type(value) is hint or hint is type(None):
             return value
@@ -109,12 +128,12 @@ def take(payload: Message, hint: Any = Any) -> Any:
     return _reader(hint)(payload.data)
 
 
-def unpack(packed: Message, hint: Any = Any) -> Any:
+def unpack(packed: pb.Payloads, hint: Any = Any) -> Any:
     payloads = packed.payloads
     return take(payloads[0], hint) if payloads else None
 
 
-def step_result(step_id: str, packed: Message, hint: Any) -> Any:
+def step_result(step_id: str, packed: pb.Payloads, hint: Any) -> Any:
     """The error of a result that does not fit keeps its type for the code, and names the step for the diagnosis."""
     try:
         return unpack(packed, hint)
@@ -123,38 +142,11 @@ def step_result(step_id: str, packed: Message, hint: Any) -> Any:
         raise
 
 
-def unwrapped(function: Any) -> Any:
-    """The function behind a partial one, a method or a callable object."""
-    while isinstance(function, functools.partial):
-        function = function.func
-    return (
-        getattr(function, "__func__", function)
-        if inspect.isroutine(function) or inspect.isclass(function)
-        else type(function).__call__
-    )
-
-
-def _resolved(hint: Any, function: Any) -> Any:
-    """Evaluates one hint alone, because the others may name what only a type checker imports."""
-    if hint is inspect.Parameter.empty:
-        return Any
-    holder = types.SimpleNamespace(__annotations__={"hint": hint})
-    names = {one.__name__: one for one in getattr(function, "__type_params__", ())}
-    try:
-        return typing.get_type_hints(holder, getattr(inspect.unwrap(function), "__globals__", {}), names, include_extras=True)[
-            "hint"
-        ]
-    except NameError as error:
-        raise UsageError(
-            f"a type hint of {function.__qualname__} is needed at run time, but {error}: import it in its module"
-        ) from None
-
-
 def result_hint(function: Any) -> Any:
     function = function if type(function) is types.FunctionType else unwrapped(function)
-    hint = function if inspect.isclass(function) else getattr(function, "__annotations__", {}).get("return", Any)
+    hint = function if inspect.isclass(function) else annotations(function).get("return", Any)
     if not isinstance(hint, type):
-        hint = _resolved(hint, function)
+        hint = resolved(hint, function)
         if typing.get_origin(hint) in (Awaitable, Coroutine):
             return typing.get_args(hint)[-1]
     return hint
@@ -165,21 +157,32 @@ class Parameters:
 
     def __init__(self, function: Callable[..., Any], skipped: int = 0) -> None:
         self.function = unwrapped(function)
-        self.all = list(inspect.signature(function).parameters.values())[skipped:]
+        self.all = list(signature(function).parameters.values())[skipped:]
         self.signature = inspect.Signature(self.all)
 
     @functools.cached_property
     def hints(self) -> list[Any]:
-        return [_resolved(one.annotation, self.function) for one in self.all]
+        return [resolved(one.annotation, self.function) for one in self.all]
 
-    def pack(self, args: Sequence[object], kwargs: dict[str, object]) -> Message:
+    def hint(self, index: int) -> Any:
+        return self.hints[min(index, len(self.all) - 1)]
+
+    def declares(self, index: int) -> bool:
+        """A bare `*arguments`, which stands for the parameters of a remote function, says nothing about the reader."""
+        parameter = self.all[min(index, len(self.all) - 1)]
+        return parameter.kind is not parameter.VAR_POSITIONAL or parameter.annotation is not parameter.empty
+
+    def bound(self, args: Sequence[object], kwargs: dict[str, object]) -> Sequence[object]:
         if not kwargs and len(args) == len(self.all):
-            return pack(*args)
+            return args
         bound = self.signature.bind(*args, **kwargs)
         bound.apply_defaults()
-        return pack(*bound.args)
+        return bound.args
 
-    def unpack(self, packed: Message) -> list[Any]:
+    def pack(self, args: Sequence[object], kwargs: dict[str, object]) -> pb.Payloads:
+        return pack(*self.bound(args, kwargs))
+
+    def unpack(self, packed: pb.Payloads) -> list[Any]:
         payloads, hints = packed.payloads, self.hints
         if len(payloads) != len(hints):
             self.signature.bind(*payloads)

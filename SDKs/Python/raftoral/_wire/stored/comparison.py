@@ -1,0 +1,91 @@
+"""Finds what a value loses between its writer and its reader."""
+
+import functools
+from collections import defaultdict, deque
+from collections.abc import Container, Iterable, Iterator
+from datetime import datetime, time
+from decimal import Decimal
+from enum import Enum
+from typing import Any
+
+from .records import MISSING, Record, generic_origin, record_of
+from .shapes import ATOMS, Problem, is_plain
+
+_NUMBERS = (int, float, Decimal)
+_COLLECTIONS = (list, tuple, set, frozenset, deque)
+
+
+def _state(record: Record, value: Any) -> dict[str, Any]:
+    """The fields, and what else the instance holds, but for caches."""
+    held = getattr(value, "__dict__", {})
+    if record.is_table:
+        relations = {name: held[name] for name in value.__sqlmodel_relationships__ if held.get(name)}
+        return {name: held.get(name, MISSING) for name in record.fields} | relations
+    if record.is_model:
+        fields = held if len(held) == len(record.fields) else {name: held.get(name, MISSING) for name in record.fields}
+        return fields | record.extras(value) | (getattr(value, "__pydantic_private__", None) or {})
+    others = [name for name in held if name not in record.fields and not name.startswith("__")]
+    kept = [name for name in others if not isinstance(getattr(record.cls, name, None), functools.cached_property)]
+    return {name: getattr(value, name, MISSING) for name in (*record.fields, *kept)}
+
+
+def _zone(value: datetime | time) -> object:
+    """Fixed offsets of different libraries are alike."""
+    return value.tzinfo if value.tzinfo and value.tzinfo.utcoffset(None) is None else value.utcoffset()
+
+
+def compare(value: Any, read: Any, converted: Container[int], is_strict: bool) -> None:
+    """Raises the first loss. `converted` has the ids of what the hint has made of JSON's types, which is no loss."""
+    cls, other = type(value), type(read)
+    if cls is not other and generic_origin(cls) is not generic_origin(other):
+        if read is MISSING:
+            raise Problem("is not stored")
+        if isinstance(value, Iterator) or is_plain(value) and read is not None or cls in (dict, *_COLLECTIONS) and id(read) in converted:
+            return
+        if other in (*_NUMBERS, str) and isinstance(value, (*_NUMBERS, str)) and not isinstance(value, Enum) and value == read:
+            return
+        # Only a hint gives a strict reader another container.
+        if not (is_strict and cls in _COLLECTIONS and other in _COLLECTIONS):
+            raise Problem(f"is of the type {cls.__name__}, and comes back as {other.__name__}")
+    for key, part, read_part in _parts(value, read, converted):
+        if type(part) in ATOMS and part == read_part:
+            continue
+        try:
+            compare(part, read_part, converted, is_strict)
+        except Problem as problem:
+            raise problem.within(key) from None
+
+
+def _parts(value: Any, read: Any, converted: Container[int]) -> Iterable[tuple[object, Any, Any]]:
+    if record := record_of(type(value)):
+        state, read_state = _state(record, value), _state(record, read)
+        if record.is_table and (absent := [name for name in record.fields if state[name] is MISSING]):
+            raise Problem("is not loaded; refresh the row after its commit", absent[0])
+        for name in record.unstored_names(state):
+            if type(state[name]) is not type(kept := read_state.get(name, MISSING)) or state[name] != kept:
+                raise Problem("is not stored", name)
+        return [(name, part, read_state.get(name, MISSING)) for name, part in state.items()]
+    if id(read) in converted or isinstance(value, Iterator):
+        return ()
+    if isinstance(value, (dict, *_COLLECTIONS)):
+        if len(value) != len(read):
+            raise Problem("comes back with another number of items")
+        if isinstance(value, defaultdict) and value.default_factory is not read.default_factory:
+            raise Problem("loses its default_factory")
+        if isinstance(value, dict):
+            return [*zip(value, value, read, strict=True), *zip(value, value.values(), read.values(), strict=True)]
+        if isinstance(read, set | frozenset):
+            # NaN and converted items have no equal, so they are paired by their text.
+            equals, texts = {item: item for item in read}, {str(item): item for item in read}
+            return [(index, item, equals.get(item, texts.get(str(item), MISSING))) for index, item in enumerate(value)]
+        return zip(range(len(value)), value, read, strict=True)
+    if isinstance(value, datetime | time) and (_zone(value), value.utcoffset()) != (_zone(read), read.utcoffset()):
+        raise Problem("loses its time zone; only a ZoneInfo or a fixed offset is kept")
+    if isinstance(value, float | Decimal | complex) and str(value) == str(read):
+        return ()
+    has_equality = any("__eq__" in vars(base) for base in type(value).__mro__[:-1]) or not hasattr(value, "__dict__")
+    is_equal = value is read or (value == read if has_equality else vars(value) == vars(read))
+    # Arrays compare item by item.
+    if not (is_equal.all() if hasattr(is_equal, "all") else is_equal):
+        raise Problem("comes back as another value")
+    return ()

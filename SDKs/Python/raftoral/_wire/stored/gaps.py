@@ -1,0 +1,95 @@
+"""Finds where a value and its data differ: fields that took defaults, and keys that no field took."""
+
+import contextlib
+from collections import deque
+from collections.abc import Iterator
+from datetime import date, time
+from typing import Any, NamedTuple
+
+from .building import validated
+from .hints import ANY, Hint, hint_of
+from .records import MISSING, Record, record_of
+from .shapes import ATOMS, Problem
+
+Path = tuple[str | int, ...]
+
+
+class Found(NamedTuple):
+    """A record within a value."""
+
+    path: Path
+    value: Any
+    data: dict[str, Any]
+    record: Record
+    # The hint at its position, and the member that it belongs to.
+    hint: Hint
+    member: Hint
+
+    @property
+    def absent(self) -> list[str]:
+        present = {self.record.name_of.get(key) for key in self.data}
+        return [name for name in self.record.fields if name not in present]
+
+    @property
+    def ignored(self) -> list[str]:
+        return [key for key in self.data if key not in self.record.name_of]
+
+    def has_default(self, name: str) -> bool:
+        """Whether an absent field has not been filled by a validator either."""
+        field = self.record.fields[name]
+        if field.is_required or name in self.record.given_names(self.value):
+            return False
+        return self.record.is_model or bool(field.factory or getattr(self.value, name) == field.default)
+
+    def is_drawn(self, name: str) -> bool:
+        """Whether the factory of an absent field may give another value in the next replay."""
+        factory, item = self.record.fields[name].factory, getattr(self.value, name, None)
+        if not factory or not self.has_default(name):
+            return False
+        # A clock can give the same value twice.
+        if isinstance(item, date | time | int | float) and item:
+            return True
+        try:
+            return bool(factory() != item)
+        except TypeError:
+            return bool(factory(vars(self.value)) != item)
+
+    def fits(self, key: str, name: str) -> bool:
+        """Whether the data of `key` would give the field `name` another value."""
+        try:
+            return bool(validated(self.member.fields[name], self.data[key]) != getattr(self.value, name))
+        except Problem:
+            return False
+
+    def twin(self) -> Hint | None:
+        """Another member of its union that the same data fits as well."""
+        for member in self.hint.members:
+            if member.record and member.cls is not self.record.cls and member.fields.keys() == self.record.fields.keys():
+                with contextlib.suppress(Problem):
+                    other = validated(member, self.data)
+                    if all(type(getattr(other, name)) is type(getattr(self.value, name)) for name in member.fields):
+                        return member
+        return None
+
+
+def records_in(value: Any, data: Any, hint: Hint, path: Path = ()) -> Iterator[Found]:
+    if (cls := type(value)) in ATOMS:
+        return
+    member = next((one for one in hint.bare_members if one.cls is cls), None)
+    if record := record_of(cls):
+        member = member or hint_of(cls)
+        entries = {"root": data} if record.is_root else data if isinstance(data, dict) else {}
+        yield Found(path, value, entries, record, hint, member)
+        for key, part in entries.items():
+            if name := record.name_of.get(key):
+                yield from records_in(getattr(value, name, MISSING), part, member.fields[name], (*path, key))
+        return
+    member = member or next((one for one in hint.bare_members if one.admits(cls)), ANY)
+    if isinstance(value, dict) and isinstance(data, dict):
+        # A TypedDict orders its keys anew, and other mappings may convert them.
+        for key, text in zip(value, data, strict=False):
+            stored = key if type(key) is str and key in data else text
+            yield from records_in(value[key], data[stored], member.entry(stored), (*path, stored))
+    elif isinstance(value, list | tuple | deque) and isinstance(data, list):
+        for index, (item, part, item_hint) in enumerate(zip(value, data, member.items(len(value)), strict=False)):
+            yield from records_in(item, part, item_hint, (*path, index))

@@ -1,0 +1,224 @@
+"""Type hints, taken apart once."""
+
+import collections
+import functools
+import inspect
+import types
+import typing
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Annotated, Any, Literal, Self, TypeVar
+
+from ..._errors import UsageError
+from ..values import HAS_PYDANTIC, JSON_TYPES
+from .records import CACHED_TYPE_COUNT_MAX, Unresolved, class_hints, generic_origin, record_of
+
+# The parts of one hint that are examined. A generic class that nests itself can have endless ones.
+_PART_COUNT_MAX = 2_000
+_QUALIFIERS = ("Required", "NotRequired", "ReadOnly", "Final")
+UNIONS = (typing.Union, types.UnionType)
+
+
+def union(members: Iterable[Any]) -> Any:
+    return typing.Union[tuple(members)]  # noqa: UP007
+
+
+def substituted(hint: Any, bindings: Mapping[Any, Any]) -> Any:
+    """Replaces type variables and `Self`."""
+    if isinstance(hint, TypeVar) or hint is Self:
+        return bindings.get(hint, hint)
+    origin: Any = typing.get_origin(hint)
+    if origin is None:
+        variables = getattr(hint, "__pydantic_generic_metadata__", {}).get("parameters", ())
+        return hint[tuple(bindings.get(one, one) for one in variables)] if bindings.keys() & variables else hint
+    parts = typing.get_args(hint)
+    changed = tuple(substituted(part, bindings) for part in parts)
+    if all(new is old for new, old in zip(changed, parts, strict=True)):
+        return hint
+    return union(changed) if origin in UNIONS else origin[changed if len(changed) > 1 else changed[0]]
+
+
+def inherited_bindings(hint: Any) -> dict[Any, Any]:
+    """The type variables that `Page[Item]`, or a subclass of it, has bound."""
+    cls = typing.get_origin(hint) or hint
+    bindings = dict(zip(getattr(cls, "__parameters__", ()), typing.get_args(hint), strict=False))
+    for base in getattr(cls, "__orig_bases__", ()):
+        bindings = {name: substituted(bound, bindings) for name, bound in inherited_bindings(base).items()} | bindings
+    return bindings
+
+
+class Hint:
+    def __init__(self, source: Any) -> None:
+        self.source = type(None) if source is None else source
+        self.origin: Any = typing.get_origin(self.source) or self.source
+        self.args = typing.get_args(source)
+        self.is_any = source is Any or source is object
+        self.cls: Any = self.origin if isinstance(self.origin, type) and self.origin not in (Annotated, Any, *UNIONS) else None
+        self.record = record_of(self.cls) if self.cls else None
+        self.is_typed_dict = hasattr(self.cls, "__required_keys__")
+        self.is_named_tuple = hasattr(self.cls, "_field_defaults")
+
+    def __str__(self) -> str:
+        return self.source.__name__ if isinstance(self.source, type) else str(self.source)
+
+    def _alternatives(self) -> Iterable[Any] | None:
+        source, origin = self.source, self.origin
+        if origin in UNIONS:
+            return self.args
+        if isinstance(source, TypeVar):
+            default = getattr(source, "has_default", bool)() and getattr(source, "__default__", None)
+            return source.__constraints__ or [default or source.__bound__ or Any]
+        if isinstance(source, typing.NewType):
+            return [source.__supertype__]
+        if type(origin).__name__ == "TypeAliasType":
+            return [substituted(origin.__value__, dict(zip(origin.__type_params__, self.args, strict=False)))]
+        if not self.cls and getattr(origin, "__name__", "") in _QUALIFIERS:
+            return self.args or [Any]
+        if origin in (typing.NoReturn, typing.Never, typing.LiteralString, typing.TypeGuard):
+            return [Any]
+        return None
+
+    @functools.cached_property
+    def members(self) -> list["Hint"]:
+        """The members of a union, without aliases. Any other hint is its own member."""
+        alternatives = self._alternatives()
+        return [self] if alternatives is None else [member for one in alternatives for member in hint_of(one).members]
+
+    @functools.cached_property
+    def bare_members(self) -> list["Hint"]:
+        """The members without their constraints."""
+        return [bare for one in self.members for bare in (one.parts[0].bare_members if one.origin is Annotated else [one])]
+
+    @functools.cached_property
+    def classes(self) -> frozenset[type]:
+        return frozenset(member.cls for member in self.bare_members if member.cls)
+
+    @functools.cached_property
+    def constrained(self) -> list["Hint"]:
+        return [member for member in self.members if member.origin is Annotated]
+
+    @functools.cached_property
+    def admits_any(self) -> bool:
+        return any(member.is_any for member in self.bare_members)
+
+    @functools.cached_property
+    def literals(self) -> list[Any]:
+        return [option for member in self.bare_members if member.origin is Literal for option in member.args]
+
+    @functools.cached_property
+    def fields(self) -> dict[str, "Hint"]:
+        if self.record:
+            declared = {name: field.hint for name, field in self.record.fields.items()}
+        elif self.is_named_tuple:
+            declared = dict.fromkeys(self.cls._fields, Any) | class_hints(self.cls)
+        elif self.is_typed_dict:
+            declared = dict.fromkeys(self.cls.__required_keys__ | self.cls.__optional_keys__, Unresolved) | class_hints(self.cls)
+        else:
+            return {}
+        bindings = inherited_bindings(self.source) | {Self: self.source}
+        return {name: hint_of(substituted(hint, bindings)) for name, hint in declared.items()}
+
+    @functools.cached_property
+    def parts(self) -> list["Hint"]:
+        """The hints of the fields, or of the keys and items."""
+        if self.fields or self.origin is Literal:
+            return list(self.fields.values())
+        args = self.args[:1] if self.origin is Annotated else self.args
+        return [hint_of(arg) for arg in args if arg is not ...]
+
+    @functools.cached_property
+    def required_keys(self) -> set[str]:
+        """A `TypedDict` does not see `NotRequired` in a quoted annotation."""
+        return {key for key in self.cls.__required_keys__ if self.fields[key].origin is not typing.NotRequired}
+
+    def part(self, index: int) -> "Hint":
+        return self.parts[index] if index < len(self.parts) else ANY
+
+    def items(self, count: int) -> list["Hint"]:
+        """The hints of a sequence of `count` items. A tuple's hint may have another number."""
+        is_fixed = self.is_named_tuple or self.cls is tuple and self.args and self.args[-1] is not ...
+        return self.parts if is_fixed else [self.part(0)] * count
+
+    def entry(self, key: str) -> "Hint":
+        return self.fields.get(key, ANY) if self.is_typed_dict else self.part(1)
+
+    def admits(self, cls: type) -> bool:
+        if self.is_typed_dict:
+            return issubclass(cls, dict)
+        try:
+            return self.cls is not None and not self.is_any and issubclass(cls, self.cls)
+        except TypeError:
+            # A protocol cannot tell.
+            return False
+
+    def _reachable(self) -> Iterator["Hint"]:
+        seen, waiting = {self}, collections.deque([self])
+        while waiting and len(seen) < _PART_COUNT_MAX:
+            yield (hint := waiting.popleft())
+            found = [part for member in hint.members for part in member.parts if part not in seen]
+            seen.update(found)
+            waiting.extend(found)
+
+    @functools.cached_property
+    def rivals(self) -> list[str]:
+        """The names of the user's classes that share a union with another."""
+        unions = ([cls for cls in hint.classes if cls not in JSON_TYPES] for hint in self._reachable())
+        return sorted({generic_origin(cls).__name__ for classes in unions if len(classes) > 1 for cls in classes})
+
+    @functools.cached_property
+    def records(self) -> list["Hint"]:
+        return [member for hint in self._reachable() for member in hint.members if member.record]
+
+    @functools.cached_property
+    def adapter(self) -> Any:
+        """Pydantic's `TypeAdapter`, if it can make one."""
+        if not HAS_PYDANTIC:
+            return None
+        from pydantic import TypeAdapter
+
+        if "by_name" not in inspect.signature(TypeAdapter.validate_json).parameters:
+            raise UsageError("stored values need pydantic 2.11 or later: upgrade it")
+        try:
+            adapter = TypeAdapter(self.source)
+            adapter.rebuild()
+            return adapter
+        except Exception:  # noqa: BLE001
+            return None
+
+    @functools.cached_property
+    def reads_json(self) -> bool:
+        """Whether the adapter reads JSON rightly. It leaves the fields of SQLModel's tables as they are."""
+        return self.adapter is not None and not any(one.record and one.record.is_table for one in self.records)
+
+    @functools.cached_property
+    def is_readable(self) -> bool:
+        """Whether any value of this hint can come back."""
+        return self._is_readable(set())
+
+    def _is_readable(self, outer: set["Hint"]) -> bool:
+        if self in outer or self.admits_any or self.literals:
+            return True
+        for member in self.bare_members:
+            is_container = any(map(member.admits, (list, tuple, set, frozenset, dict, collections.deque, Iterator)))
+            is_scalar = member.cls and issubclass(member.cls, str | int | float | bytes | None)
+            is_known = is_container or is_scalar or member.is_named_tuple or member.record and HAS_PYDANTIC
+            if member.record and member.record.is_pydantic:
+                return True
+            if is_known and all(part._is_readable(outer | {self}) for part in member.parts):
+                return True
+        return any(member.adapter and (member.record or not hasattr(member.cls, "model_config")) for member in self.members)
+
+
+@functools.lru_cache(maxsize=CACHED_TYPE_COUNT_MAX)
+def _cached(source: Any, _spelling: str) -> Hint:
+    return Hint(source)
+
+
+def hint_of(source: Any) -> Hint:
+    try:
+        # `A | B` equals `B | A`, but pydantic prefers the first member.
+        return _cached(source, "" if isinstance(source, type) else repr(source))
+    except TypeError:
+        return Hint(source)
+
+
+ANY = hint_of(Any)

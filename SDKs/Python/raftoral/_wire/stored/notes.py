@@ -1,0 +1,117 @@
+"""The notes in a payload's metadata: a JSON object beside the data.
+
+`forms` lists the paths and kinds of what JSON lacks, for all languages. The other keys are Python's: `shapes` and `root`;
+`hint`, if the writer had one, is "exact" or "converts"; `rivals` and `loose` are described in `Hint` and `Reader`.
+"""
+
+import json
+from typing import Any, NamedTuple
+
+from ..._errors import UsageError
+from ..values import to_json
+from .building import problem_of
+from .comparison import compare
+from .hints import ANY, Hint
+from .reader import Reader
+from .shapes import BINARY, ENCODINGS, PLAIN, Problem, is_plain
+from .writer import Writer
+
+
+class Stored(NamedTuple):
+    data: bytes
+    notes: bytes = b""
+    loss: Problem | None = None
+
+
+def write(value: object, hint: Hint | None, is_strict: bool) -> Stored:
+    """Writes a value, and reads it again to find its loss. Without a hint, the reader is taken to name the value's classes."""
+    if is_plain(value):
+        text = to_json(value)
+        if hint is None or hint.is_any or hint.source is type(value) or _needs_no_notes(value, text, hint):
+            return Stored(text)
+    writer = Writer()
+    data, root = writer.split(value)
+    text = to_json(data)
+    notes: dict[str, Any] = {"shapes": list(writer.table), "root": root}
+    if writer.forms:
+        notes["forms"] = writer.forms
+    if hint:
+        notes["hint"] = "converts"
+        if hint.rivals:
+            notes["rivals"] = hint.rivals
+    loss = None
+    for attempt in [notes, notes | {"loose": True}] if hint else [notes]:
+        reader = Reader(attempt, is_strict, None if hint else writer.classes)
+        try:
+            read = _read(reader, json.loads(text), root, hint or ANY)
+        except Problem as problem:
+            loss = loss or problem
+            continue
+        if hint and not reader.conversion_count:
+            attempt["hint"] = "exact"
+        return Stored(text, to_json(attempt), _loss(value, read, reader))
+    return Stored(text, to_json(notes), loss)
+
+
+def _needs_no_notes(value: object, text: bytes, hint: Hint) -> bool:
+    try:
+        found = read(text, b"", hint, False)[0]
+    except Problem:
+        return False
+    return is_plain(found) and found == value and to_json(found) == text
+
+
+def _loss(value: object, read: object, reader: Reader) -> Problem | None:
+    try:
+        compare(value, read, reader.converted, reader.is_strict)
+    except Problem as problem:
+        return problem
+    except Exception as error:  # noqa: BLE001
+        return Problem(f"cannot be compared with what comes back ({type(error).__name__})")
+    return None
+
+
+def _read(reader: Reader, data: Any, root: int, hint: Hint) -> Any:
+    try:
+        return reader.read(data, root, hint)
+    except (Problem, UsageError):
+        raise
+    except Exception as error:
+        # The notes come from outside, and need not fit their data.
+        raise problem_of(error, hint) from error
+
+
+def _with_forms(data: Any, forms: list[Any]) -> Any:
+    top = [data]
+    for path, kind in forms:
+        holder: Any = top
+        key = 0
+        for step in path:
+            holder, key = holder[key], step
+        if kind == "number":
+            holder[key] = float(holder[key])
+        elif kind == "-0":
+            holder[key] = -0.0
+        elif kind in ("Buffer", "Uint8Array"):
+            holder[key] = bytes(holder[key]["data"]) if "data" in holder[key] else ENCODINGS[BINARY](holder[key])
+    return top[0]
+
+
+def read(text: bytes, noted: bytes, hint: Hint, is_strict: bool, is_own: bool = False) -> tuple[Any, Reader]:
+    try:
+        if not noted and not hint.is_any and hint.reads_json:
+            reader = Reader({}, is_strict)
+            return reader.conversion(hint.adapter.validate_json(text, by_name=True), PLAIN), reader
+        data, notes = json.loads(text), json.loads(noted) if noted else {}
+        if "forms" in notes and "shapes" not in notes:
+            writer = Writer(has_text_bytes=False)
+            data, root = writer.split(_with_forms(data, notes["forms"]))
+            notes = {"shapes": list(writer.table), "root": root}
+        if not is_own:
+            notes.pop("hint", None)
+        reader = Reader(notes, is_strict)
+    except UsageError:
+        raise
+    except Exception as error:  # noqa: BLE001
+        raise problem_of(error, hint) from None
+    return _read(reader, data, notes.get("root", PLAIN), hint), reader

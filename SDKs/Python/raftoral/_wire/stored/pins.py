@@ -1,0 +1,93 @@
+"""Keeps a value the same in each replay, where its data does not determine it.
+
+The first read records a pin: the defaults that it has drawn, and the keys that it has ignored. A replay takes those defaults.
+If it ignores a further key while a field takes its default, that field may have been renamed.
+"""
+
+import copy
+import json
+from collections.abc import Callable
+from typing import Any
+
+from .gaps import Found
+from .reader import Reader
+from .records import MISSING
+from .shapes import Problem
+from .writer import Writer
+
+
+class Pin:
+    def __init__(self, recorded: dict[str, Any] | None, reader: Reader, doubt: Callable[[Problem], None]) -> None:
+        """`recorded` is None in the first read."""
+        self.is_first, self.reader, self.doubt = recorded is None, reader, doubt
+        self.ignored: set[str] = set((recorded or {}).get("ignored", ()))
+        self.defaults: dict[str, Any] = (recorded or {}).get("defaults", {})
+        self.shapes = (recorded or {}).get("shapes", ())
+        self.writer = Writer()
+
+    def content(self) -> dict[str, Any] | None:
+        """What the first read must record."""
+        if not self.is_first or not (self.ignored or self.defaults):
+            return None
+        return {"ignored": sorted(self.ignored), "defaults": self.defaults, "shapes": list(self.writer.table)}
+
+    def concerns(self, found: Found) -> bool:
+        return id(found.value) not in self.reader.identified or id(found.value) in self.reader.incomplete
+
+    def check(self, found: Found) -> None:
+        is_identified = id(found.value) in self.reader.identified
+        if not is_identified and (twin := found.twin()):
+            self.doubt(Problem(f"fits both {found.member} and {twin}; give each a field with its own Literal", *found.path))
+        is_own = is_identified and (self.reader.is_declared or self.reader.incomplete.get(id(found.value), False))
+        if self.is_first and not is_own:
+            self.ignored.update(found.ignored)
+        lost = [key for key in found.ignored if key not in self.ignored]
+        for name in found.absent if lost else ():
+            if found.has_default(name) and name not in found.record.excluded:
+                likely = [key for key in lost if found.fits(key, name) and not found.record.allows_extras]
+                key = (likely or lost)[0]
+                remedy = f"if the field was renamed, give it validation_alias={key!r}, and else keep the former field"
+                problem = Problem(f"takes its default, while the stored {key!r} is ignored; {remedy}", *found.path, name)
+                if likely:
+                    raise problem
+                self.doubt(problem)
+
+    def settle(self, found: Found) -> None:
+        for name in found.absent:
+            path = (*found.path, name)
+            # Equal defaults share an entry, so that a pin does not grow with a list.
+            own, shared = json.dumps(path), f"{found.record.cls.__name__}.{name}"
+            key = own if own in self.defaults else shared
+            if name in found.record.excluded:
+                if found.is_drawn(name):
+                    self.doubt(Problem("is excluded, so each replay draws another default", *path))
+            elif self.is_first:
+                self.record(found, name, own, shared)
+            elif self.defaults.get(key):
+                found.record.assign(found.value, name, self.read(self.shapes, self.defaults[key], found, name))
+            elif key not in self.defaults and found.is_drawn(name):
+                raise Problem("is new, and each replay would draw another default; give it a constant one", *path)
+
+    def read(self, shapes: Any, written: Any, found: Found, name: str) -> Any:
+        reader = Reader({"shapes": shapes, "hint": "exact"}, True)
+        reader.is_checked = True
+        return reader.part(name, copy.deepcopy(written[0]), written[1], found.member.fields[name])
+
+    def record(self, found: Found, name: str, own: str, shared: str) -> None:
+        field, item = found.record.fields[name], getattr(found.value, name, MISSING)
+        is_constant = type(item) is type(field.default) and item == field.default
+        # A strict run also keeps a constant, which the next release may change.
+        is_empty = field.factory in (list, dict, set) and not item
+        if item is MISSING or not self.reader.is_strict and (is_constant or is_empty):
+            return
+        try:
+            written = self.writer.split(item)
+            read = self.read(list(self.writer.table), written, found, name)
+            entry = written if type(read) is type(item) and read == item else None
+        except Problem:
+            entry = None
+        is_default = is_constant or is_empty or field.factory not in (None, list, dict, set)
+        if not is_default or self.defaults.setdefault(shared, entry) != entry:
+            self.defaults[own] = entry
+        if not entry and found.is_drawn(name):
+            self.doubt(Problem("has a default that cannot be stored, so each replay draws another", *found.path, name))

@@ -1,0 +1,291 @@
+"""Makes a value of its data, its shapes and a hint. Only the hint supplies the user's classes."""
+
+import contextlib
+import json
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from enum import Enum
+from typing import Any
+
+from .building import Entries, build, validated
+from .hints import ANY, Hint, hint_of
+from .records import MISSING, lineage
+from .shapes import ATOMS, BINARY, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, OtherClass, Problem, Shape, spread
+
+_PLAIN_SHAPES: dict[type, Shape] = {list: ("list", [PLAIN]), dict: ("dict", [PLAIN], [PLAIN])}
+
+
+def _short(name: str) -> str:
+    return name.replace(":", ".").rpartition(".")[2]
+
+
+class Reader:
+    """Reads one value. A part that its hint admits comes back as it was. Pydantic converts any other, as the hint says."""
+
+    def __init__(self, notes: Mapping[str, Any], is_strict: bool, classes: Mapping[int, type] | None = None) -> None:
+        self.table: Sequence[Shape] = notes.get("shapes", [("json",)])
+        self.rivals = notes.get("rivals", ())
+        # The writer had the same declaration, or another release of it.
+        self.is_declared = "hint" in notes
+        self.was_exact = notes.get("hint") == "exact"
+        # The instances did not pass their own validation when they were written.
+        self.is_loose = "loose" in notes
+        self.is_strict = is_strict
+        # A writer that does not know the reader's hint checks with the value's own classes.
+        self.classes = classes
+        # Within a model, constraints have been checked.
+        self.is_checked = False
+        self.conversion_count = 0
+        # By id: what the hint has made of JSON's types.
+        self.converted: dict[int, object] = {}
+        # By id: the records that may have taken defaults, and whether their own class has written them.
+        self.incomplete: dict[int, bool] = {}
+        # By id: the instances whose class the shapes have decided.
+        self.identified: dict[int, object] = {}
+
+    def part(self, key: object, data: Any, index: int, hint: Hint) -> Any:
+        try:
+            return self.read(data, index, hint)
+        except Problem as problem:
+            raise problem.within(key) from None
+
+    def read(self, data: Any, index: int, hint: Hint) -> Any:
+        if self.is_checked or not hint.constrained:
+            return self.unconstrained(data, index, hint)
+        value, count = MISSING, self.conversion_count
+        try:
+            value = self.unconstrained(data, index, hint)
+        except Problem as problem:
+            if isinstance(problem, OtherClass):
+                raise
+        if value is not MISSING and not hint.adapter:
+            return value
+        checked = validated(hint, data, value if index or count == self.conversion_count else MISSING)
+        if type(checked) is type(value) and checked == value:
+            return value
+        return self.conversion(checked, PLAIN if type(checked) is type(value) else index)
+
+    def unconstrained(self, data: Any, index: int, hint: Hint) -> Any:
+        if index == PLAIN:
+            if hint.admits_any:
+                return data
+            if type(data) not in _PLAIN_SHAPES:
+                return self.scalar(data, data, index, hint)
+        kind, *details = shape = self.table[index] if index else _PLAIN_SHAPES[type(data)]
+        if kind in SCALARS:
+            value = SCALARS[kind][1](data, *details)
+            if type(value) not in hint.classes and hint.admits_any and not any(one.admits(type(value)) for one in hint.members):
+                return value if self.restores_any or kind == "float" or details == [BINARY] else data
+            return self.scalar(value, data, index, hint)
+        if kind in SEQUENCES or kind in MAPPINGS:
+            return self.container(data, index, shape, hint)
+        if kind in ("record", "root", "object"):
+            return self.instance(data, index, shape, hint)
+        if kind == "key":
+            if hint.admits_any and len(hint.members) == 1 and not self.restores_any:
+                return data
+            with contextlib.suppress(Problem):
+                return self.read(json.loads(details[1] if details[1:] else data), details[0], hint)
+        elif kind != "custom":
+            raise Problem(f"has the unknown shape {kind!r}")
+        return self.conversion(self.read(data, PLAIN, hint), index)
+
+    @property
+    def restores_any(self) -> bool:
+        return self.is_strict or self.classes is not None
+
+    def conversion(self, value: Any, index: int) -> Any:
+        self.conversion_count += 1
+        if index == PLAIN:
+            self.converted[id(value)] = value
+        return value
+
+    def scalar(self, value: Any, data: Any, index: int, hint: Hint) -> Any:
+        cls = type(value)
+        if cls in hint.classes or any(type(option) is cls and option == value for option in hint.literals):
+            return value
+        if cls is int and float in hint.classes:
+            return value if self.is_checked or abs(value) > 2**53 else float(value)
+        # A bool is an int, and a datetime is a date, but those hints ask for a conversion.
+        if any(member.admits(cls) and member.cls.__name__ not in ("int", "date") for member in hint.bare_members):
+            return value
+        read = validated(hint, data, value if index else MISSING)
+        return value if type(read) is cls and read == value else self.conversion(read, index)
+
+    def best(self, members: list[Hint], read: Callable[[Hint], Any]) -> Any:
+        """Takes the first member that needs the fewest conversions."""
+        start, readings, problems = self.conversion_count, [], []
+        for member in members:
+            try:
+                value = read(member)
+                if self.conversion_count == start:
+                    return value
+                readings.append((self.conversion_count, value))
+            except Problem as problem:
+                problems.append(problem)
+            self.conversion_count = start
+        if not readings:
+            raise problems[0]
+        self.conversion_count, value = min(readings, key=lambda reading: reading[0])
+        return value
+
+    def container(self, data: Any, index: int, shape: Shape, hint: Hint) -> Any:
+        kinds, read = (SEQUENCES, self.sequence) if shape[0] in SEQUENCES else (MAPPINGS, self.mapping)
+        if members := [member for member in hint.bare_members if member.admits(kinds[shape[0]])]:
+            try:
+                return self.best(members, lambda member: read(data, shape, member))
+            except Problem as problem:
+                if isinstance(problem, OtherClass) or len(members) == len(hint.bare_members) - (type(None) in hint.classes):
+                    raise
+        if hint.admits_any:
+            bare = ("list", shape[1]) if kinds is SEQUENCES else ("dict", *shape[1:3])
+            return read(data, shape if self.restores_any else bare, ANY)
+        # The container changes its class, and its items keep theirs.
+        if index or not hint.reads_json:
+            if others := [member for member in hint.bare_members if member.cls in kinds.values() and member not in members]:
+                parts = shape[1:2] if kinds is SEQUENCES else shape[1:3]
+                return self.conversion(self.best(others, lambda one: read(data, (one.cls.__name__, *parts), one)), index)
+            records = [member for member in hint.bare_members if member.record and not member.record.is_root]
+            if kinds is MAPPINGS and records and (len(records) == 1 or not hint.reads_json):
+                return self.conversion(self.best(records, lambda one: self.record(data, shape[1], (), one, False)), PLAIN)
+        return self.conversion(validated(hint, data), PLAIN)
+
+    def sequence(self, data: Any, shape: Shape, hint: Hint) -> Any:
+        kind, shapes, *bound = shape
+        hints = hint.items(len(data))
+        if len(hints) != len(data):
+            raise Problem(f"has {len(data)} items, but {hint} has {len(hints)}")
+        parts = enumerate(zip(data, spread(shapes, len(data)), hints, strict=True))
+        items = [self.part(position, *part) for position, part in parts]
+        try:
+            return iter(items) if SEQUENCES[kind] is Iterator else SEQUENCES[kind](items, *bound)
+        except TypeError:
+            raise Problem("is a set whose items need a type hint") from None
+
+    def mapping(self, data: Any, shape: Shape, hint: Hint) -> Any:
+        kind, shapes, key_shapes, *factory = shape
+        key_hint, items = hint_of(str) if hint.is_typed_dict else hint.part(0), {}
+        for text, index, key_index in zip(data, spread(shapes, len(data)), spread(key_shapes, len(data)), strict=True):
+            key = self.part(text, text, key_index, key_hint)
+            items[key] = self.part(text, data[text], index, hint.entry(key))
+        if hint.is_typed_dict and (absent := hint.required_keys - items.keys()):
+            raise Problem("is missing", min(absent))
+        if kind != "defaultdict":
+            return MAPPINGS[kind](items)
+        return defaultdict(FACTORIES.get(factory[0] if factory else getattr(hint.part(1).cls, "__name__", "")), items)
+
+    def instance(self, data: Any, index: int, shape: Shape, hint: Hint) -> Any:
+        names = self.table[shape[1]][1:]
+        if self.classes is not None and hint.is_any:
+            hint = hint_of(self.classes[shape[1]])
+        members = [member for member in hint.bare_members if member.cls and not member.is_any]
+        members += [hint_of(type(option)) for option in hint.literals if isinstance(option, Enum)]
+        for name in names:
+            same = [member for member in members if lineage(member.cls)[0] == name]
+            # A module has another name when it is the main program, or after a move.
+            moved = same or [one for one in members if lineage(one.cls)[0].partition(":")[2] == name.partition(":")[2]]
+            moved = moved or [member for member in members if _short(lineage(member.cls)[0]) == _short(name)]
+            if len({lineage(member.cls)[0] for member in moved}) > 1:
+                raise OtherClass(f"was stored as {name}, and several classes of {hint} have that name")
+            if moved:
+                try:
+                    value = self.of_class(data, shape, moved, bool(same) or self.is_declared)
+                except Problem as problem:
+                    is_union = len(hint.classes - {type(None)}) > 1
+                    raise OtherClass(problem.reason, *problem.path) if is_union else problem from None
+                if isinstance(value, Enum) and type(value) not in hint.classes and value not in hint.literals:
+                    raise Problem(f"is not one of {hint}")
+                return value if name == names[0] else self.conversion(value, index)
+        return self.conversion(self.stranger(data, shape, hint, _short(names[0])), index)
+
+    def stranger(self, data: Any, shape: Shape, hint: Hint, name: str) -> Any:
+        """Reads an instance of a class that the hint does not name, such as a caller's own, or one that has been renamed."""
+        rivals = self.rivals if name in self.rivals else ()
+        readings = []
+        problem: Problem = OtherClass(f"was stored as {name}, which {hint} does not name")
+        named = [one for one in hint.bare_members if one.record or one.is_named_tuple or one.cls and issubclass(one.cls, Enum)]
+        for member in [] if hint.admits_any else named:
+            if _short(lineage(member.cls)[0]) not in rivals:
+                try:
+                    readings.append(self.of_class(data, shape, [member], False))
+                except Problem as found:
+                    problem = OtherClass(found.reason, *found.path) if rivals else found
+        if len(readings) == 1:
+            return readings[0]
+        if readings and self.is_declared:
+            raise OtherClass(f"was stored as {name}, and fits several classes of {hint}")
+        if readings:
+            return validated(hint, data)
+        if named and not hint.admits_any:
+            others = [member for member in hint.bare_members if member not in named]
+            with contextlib.suppress(Problem):
+                if others:
+                    return self.best(others, lambda member: self.stranger(data, shape, member, name))
+            raise problem
+        if shape[0] == "record":
+            return self.container(data, shape[1], ("dict", shape[2], [PLAIN]), hint)
+        return self.read(data, shape[2][0] if shape[0] == "root" else shape[2], hint)
+
+    def of_class(self, data: Any, shape: Shape, members: list[Hint], is_same: bool) -> Any:
+        def read(hint: Hint) -> Any:
+            if hint.record and shape[0] == ("root" if hint.record.is_root else "record"):
+                named = dict(zip(shape[4:], data.values(), strict=True)) if shape[4:] else data
+                return self.record(named, shape[2], shape[3], hint, is_same)
+            return self.other(data, shape[2], hint) if shape[0] == "object" else validated(hint, data)
+
+        value = self.best(members, read)
+        self.identified[id(value)] = value
+        return value
+
+    def other(self, data: Any, index: int, hint: Hint) -> Any:
+        cls, shape = hint.cls, self.table[index]
+        if hint.is_named_tuple and shape[0] == "tuple" and len(data) == len(hint.parts):
+            return cls._make(self.sequence(data, shape, hint))
+        if issubclass(cls, Enum) or issubclass(cls, str | int | float) and not hint.adapter:
+            with contextlib.suppress(ValueError, TypeError):
+                return cls(Reader({"shapes": self.table}, True).read(data, index, ANY))
+        return validated(hint, data)
+
+    def record(self, data: Any, shapes: Sequence[int], unset: Sequence[int], hint: Hint, is_same: bool) -> Any:
+        record = hint.record
+        assert record
+        stored = {"root": data} if record.is_root else data
+        entries, outer, hints = Entries(), (self.is_checked, self.classes), hint.fields
+        self.is_checked = self.is_checked or record.is_pydantic
+        if self.classes and not getattr(record.cls, "__parameters__", ()):
+            self.classes = None
+        for (key, part), index in zip(stored.items(), spread(shapes, len(stored)), strict=True):
+            name = record.name_of.get(key, key)
+            field = hints.get(name, ANY if record.allows_extras else None)
+            if field is None:
+                entries.unknown[key] = part
+            elif not index and self.is_checked and type(part) in ATOMS and type(part) in field.classes:
+                entries.exact[name] = part
+            else:
+                self.field(entries, name, part, index, field, hint)
+        self.is_checked, self.classes = outer
+        value = build(hint, data, entries, is_same and not record.has_unchecked_rules, self.is_loose)
+        if record.is_model and unset:
+            keys = list(stored)
+            record.given_names(value).difference_update(record.name_of.get(keys[at], keys[at]) for at in unset)
+        if hints.keys() - entries.exact.keys():
+            self.incomplete[id(value)] = is_same
+        return value
+
+    def field(self, entries: Entries, name: str, data: Any, index: int, hint: Hint, owner: Hint) -> None:
+        count, kind = self.conversion_count, self.table[index][0]
+        if kind == "custom":
+            entries.open[name] = data
+            return
+        try:
+            value = self.part(name, data, index, hint)
+        except Problem as problem:
+            self.conversion_count = count + 1
+            entries.open[name] = data
+            entries.problems[name] = problem
+            return
+        if count == self.conversion_count:
+            entries.exact[name] = value
+        else:
+            # The field's validator may convert in another way than its type does.
+            entries.open[name] = data if not index and owner.reads_json else value

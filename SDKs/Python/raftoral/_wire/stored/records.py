@@ -1,0 +1,144 @@
+"""One view of the classes that have named fields: pydantic's models, SQLModel's tables and dataclasses."""
+
+import dataclasses
+import functools
+import typing
+from collections.abc import Callable
+from typing import Annotated, Any, NamedTuple
+
+MISSING: Any = dataclasses.MISSING
+# The classes, and the type hints, whose analysis is kept.
+CACHED_TYPE_COUNT_MAX = 1_000
+
+
+class Unresolved:
+    """The hint of a field whose annotation cannot be evaluated. Only the validator of its class can read that field."""
+
+
+class Field(NamedTuple):
+    hint: Any
+    default: Any
+    factory: Callable[..., Any] | None
+    aliases: tuple[str, ...] = ()
+    is_excluded: bool = False
+
+    @property
+    def is_required(self) -> bool:
+        return self.default is MISSING and self.factory is None
+
+
+def _pydantic_field(info: Any, hint: Any) -> Field:
+    choices = getattr(info.validation_alias, "choices", [info.validation_alias])
+    aliases = [info.serialization_alias, *(getattr(choice, "path", [choice])[0] for choice in choices)]
+    if extras := [*info.metadata, *filter(None, [info.discriminator])]:
+        hint = Annotated[hint, *extras]
+    default = MISSING if info.is_required() or info.default_factory else info.default
+    return Field(hint, default, info.default_factory, tuple(filter(None, aliases)), bool(info.exclude))
+
+
+def class_hints(cls: type) -> dict[str, Any]:
+    names = {one.__name__: one for one in (cls, *getattr(cls, "__type_params__", ()))}
+    try:
+        return typing.get_type_hints(cls, localns=names, include_extras=True)
+    except (NameError, AttributeError, TypeError):
+        return {}
+
+
+def generic_origin(cls: type) -> type:
+    """`Page` for pydantic's `Page[Item]`, which is a class of its own."""
+    return getattr(cls, "__pydantic_generic_metadata__", {}).get("origin") or cls
+
+
+@functools.lru_cache(maxsize=CACHED_TYPE_COUNT_MAX)
+def lineage(cls: type) -> tuple[str, ...]:
+    """The names of a class and of its bases. They are only compared with the classes of a hint, and never imported."""
+    bases = [base for base in cls.__mro__[1:] if base.__module__ not in ("builtins", "typing", "abc", "enum", "pydantic.main")]
+    return tuple(dict.fromkeys(f"{one.__module__}:{one.__qualname__}" for one in map(generic_origin, (cls, *bases))))
+
+
+class Record:
+    def __init__(self, cls: Any) -> None:
+        self.cls = cls
+        self.is_model = not dataclasses.is_dataclass(cls)
+        # Its instances were validated when they were made.
+        self.is_pydantic = self.is_model or "__pydantic_fields__" in vars(cls)
+        if self.is_model and not cls.__pydantic_complete__:
+            cls.model_rebuild(raise_errors=False, _parent_namespace_depth=0)
+        config = cls.model_config if self.is_model else {}
+        self.is_table = bool(config.get("table"))
+        self.allows_extras = config.get("extra") == "allow"
+        self.is_root = self.is_model and cls.__pydantic_root_model__
+        # It has rules that only a read enforces.
+        self.has_unchecked_rules = not self.is_pydantic and hasattr(cls, "__pydantic_config__")
+        self.fields = self._fields()
+        self.excluded = [name for name, field in self.fields.items() if field.is_excluded]
+        self.name_of = {alias: name for name, field in self.fields.items() for alias in field.aliases}
+        self.name_of.update((name, name) for name in self.fields)
+        # Its own code may derive state beside the fields.
+        self.has_initializer = hasattr(cls, "__post_init__") or (
+            self.is_model and not self.is_table and bool(cls.__pydantic_post_init__ or cls.__pydantic_custom_init__)
+        )
+
+    def _fields(self) -> dict[str, Field]:
+        if self.is_pydantic:
+            return {name: _pydantic_field(info, info.annotation) for name, info in self.cls.__pydantic_fields__.items()}
+        hints, fields = class_hints(self.cls), {}
+        for field in dataclasses.fields(self.cls):
+            hint = hints.get(field.name, Unresolved if isinstance(field.type, str) else field.type)
+            if hasattr(field.default, "validation_alias"):
+                self.has_unchecked_rules = True
+                fields[field.name] = _pydantic_field(field.default, hint)
+            else:
+                factory = field.default_factory
+                fields[field.name] = Field(hint, field.default, factory if callable(factory) else None)
+        return fields
+
+    def extras(self, value: Any) -> dict[str, Any]:
+        return self.allows_extras and value.__pydantic_extra__ or {}
+
+    def unstored_names(self, state: dict[str, Any]) -> list[str]:
+        """The excluded fields and private attributes."""
+        return [*self.excluded, *(name for name in state.keys() - self.fields.keys() if name[:1] == "_" or not self.is_model)]
+
+    def given_names(self, value: Any) -> set[str]:
+        """The fields that `exclude_unset` keeps. A row from a database may not know them."""
+        return getattr(value, "__pydantic_fields_set__", None) or set()
+
+    def assign(self, value: Any, name: str, item: object) -> None:
+        """Sets a field without validation, also of a frozen instance."""
+        if name not in self.fields:
+            value.__pydantic_extra__[name] = item
+        elif self.is_model and not self.is_table:
+            vars(value)[name] = item
+        else:
+            object.__setattr__(value, name, item)
+
+    def construct(self, items: dict[str, Any]) -> Any:
+        """Makes an instance without validation."""
+        if self.is_table:
+            value = self.cls(**items)
+        elif not self.is_model:
+            value = object.__new__(self.cls)
+            for name in self.fields.keys() - items.keys():
+                field = self.fields[name]
+                self.assign(value, name, field.factory() if field.factory else field.default)
+        elif self.has_initializer or self.is_root or items.keys() != self.fields.keys():
+            value = self.cls.model_construct(**items)
+        else:
+            value = object.__new__(self.cls)
+            state = {"__dict__": items, "__pydantic_fields_set__": set(items), "__pydantic_private__": None}
+            value.__setstate__({**state, "__pydantic_extra__": {} if self.allows_extras else None})
+            return value
+        for name, item in items.items():
+            self.assign(value, name, item)
+        return value
+
+
+@functools.lru_cache(maxsize=CACHED_TYPE_COUNT_MAX)
+def _record_of(cls: type) -> Record | None:
+    # `BaseModel` itself has no instances.
+    is_model = hasattr(cls, "model_config") and "__pydantic_fields__" in vars(cls)
+    return Record(cls) if is_model or dataclasses.is_dataclass(cls) else None
+
+
+record_of: Callable[[type], Record | None] = _record_of

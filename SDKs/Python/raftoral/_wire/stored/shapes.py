@@ -1,0 +1,109 @@
+"""Shapes: what JSON loses of a value. Histories hold them, so a kind never changes its meaning.
+
+The shapes of one value form a table, and refer to each other by index. Each is a kind with its details:
+
+| kind | details |
+|---|---|
+| json | none. It has index 0: the data is the value |
+| custom | none. The serializer of a field has written it, so only the field's validator can read it |
+| a key of `SCALARS` | for a time, its zone and fold; for bytes, their encoding |
+| a key of `SEQUENCES` | the shapes of the items; for a deque, its bound |
+| a key of `MAPPINGS` | the shapes of the items and of the keys; for a defaultdict, its factory |
+| key | the shape of a key that is no string; its JSON, unless that is the key's text |
+| class | its `lineage` |
+| record, root | its class, the shapes of its entries, the positions of the unset ones, and names that its class cannot know |
+| object | its class, and the shape of its data |
+
+A list of shapes has only one entry if all are equal.
+"""
+
+import base64
+import collections
+import math
+import pathlib
+import uuid
+import zoneinfo
+from collections.abc import Callable, Iterator, Sequence
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from typing import Any
+
+from .hints import hint_of
+
+Shape = Sequence[Any]
+PLAIN = 0
+SEQUENCES: dict[str, Any] = {cls.__name__: cls for cls in (list, tuple, set, frozenset, collections.deque, Iterator)}
+MAPPINGS: dict[str, Any] = {
+    cls.__name__: cls for cls in (dict, collections.OrderedDict, collections.Counter, collections.defaultdict)
+}
+FACTORIES: dict[str, Any] = {cls.__name__: cls for cls in (int, float, str, bool, list, dict, set, Decimal)}
+# Bytes that are no text become an object, which no reader can take for text.
+BINARY = "binary"
+ENCODINGS: dict[str, Callable[[Any], bytes]] = {
+    "text": str.encode,
+    "base64": lambda text: base64.urlsafe_b64decode(text + "=="),
+    "hex": bytes.fromhex,
+    BINARY: lambda data: base64.b64decode(data["base64"]),
+}
+
+
+def _zoned(parse: Callable[[str], Any]) -> Callable[..., Any]:
+    def read(text: str, zone: str = "", fold: int = 0) -> Any:
+        value = parse(text).replace(fold=fold) if fold else parse(text)
+        return value.replace(tzinfo=zoneinfo.ZoneInfo(zone)) if zone else value
+
+    return read
+
+
+SCALARS: dict[str, tuple[type, Callable[..., Any]]] = {
+    "float": (float, float),
+    "Decimal": (Decimal, lambda data: Decimal(str(data))),
+    "UUID": (uuid.UUID, uuid.UUID),
+    "date": (date, date.fromisoformat),
+    "datetime": (datetime, _zoned(datetime.fromisoformat)),
+    "time": (time, _zoned(time.fromisoformat)),
+    "timedelta": (timedelta, lambda data: hint_of(timedelta).adapter.validate_python(data)),
+    "Path": (type(pathlib.Path()), pathlib.Path),
+    "bytes": (bytes, lambda data, encoding: ENCODINGS[encoding](data)),
+    "bytearray": (bytearray, lambda data, encoding: bytearray(ENCODINGS[encoding](data))),
+}
+ATOMS = frozenset({str, int, bool, type(None)})
+
+
+def spread(shapes: Sequence[int], count: int) -> Sequence[int]:
+    return [shapes[0]] * count if len(shapes) == 1 else shapes
+
+
+def is_plain(value: Any) -> bool:
+    """Whether a value consists of exactly JSON's types."""
+    waiting, seen = [value], set()
+    for item in waiting:
+        if (cls := type(item)) in ATOMS or cls is float and math.isfinite(item) or id(item) in seen:
+            continue
+        seen.add(id(item))
+        if cls is list:
+            waiting += item
+        elif cls is dict and set(map(type, item)) <= {str}:
+            waiting += item.values()
+        else:
+            return False
+    return True
+
+
+class Problem(Exception):
+    """Something is wrong with a part of a value. Each container adds to the path. It quotes no value, because logs show it."""
+
+    def __init__(self, reason: str, *path: object) -> None:
+        self.reason, self.path = reason, path
+
+    def within(self, key: object) -> "Problem":
+        self.path = (key, *self.path)
+        return self
+
+    def __str__(self) -> str:
+        steps = (f".{key}" if isinstance(key, str) and key.isidentifier() else f"[{key!r}]" for key in self.path)
+        return f"value{''.join(steps)} {self.reason}"
+
+
+class OtherClass(Problem):
+    """The stored class cannot be made. Pydantic must not try the data, because it could take another member of a union."""

@@ -1,0 +1,233 @@
+"""Splits a value into JSON's types and its shapes."""
+
+import base64
+import contextlib
+import json
+import math
+import re
+import zoneinfo
+from collections import defaultdict, deque
+from collections.abc import Iterable, Iterator
+from datetime import datetime, time
+from enum import Enum
+from typing import Any
+
+from ..values import HAS_PYDANTIC, check_secret, jsonable, to_json
+from .records import MISSING, Record, lineage, record_of
+from .shapes import ATOMS, BINARY, ENCODINGS, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, Problem, Shape
+
+_SCALAR_KINDS = {cls: kind for kind, (cls, _) in SCALARS.items()}
+_CONTAINER_KINDS = {cls: kind for kind, cls in (SEQUENCES | MAPPINGS).items()}
+Written = tuple[Any, int]
+
+
+class _Custom(Exception):
+    """A serializer has given a part of a field another form than the standard one."""
+
+
+def _folded(shapes: Iterable[int]) -> tuple[int, ...]:
+    each = tuple(shapes)
+    return each if len(set(each)) > 1 else each[:1]
+
+
+def _is_alias(key: object, name: object) -> bool:
+    """The alias generator of a model also respells the fields of the dataclasses and typed dictionaries within it."""
+    return type(key) is str and type(name) is str and re.sub("[-_]", "", key).lower() == name.replace("_", "").lower()
+
+
+class Writer:
+    """`given` is what the serializer of an enclosing model has made of a part. It stays, because it may hide something."""
+
+    def __init__(self, has_text_bytes: bool = True) -> None:
+        self.has_text_bytes = has_text_bytes
+        self.table: dict[Shape, int] = {("json",): PLAIN}
+        self.classes: dict[int, type] = {}
+        # The paths and kinds of what JSON has no form for. The SDKs of other languages read these.
+        self.forms: list[tuple[list[str | int], str]] = []
+        self.path: list[str | int] = []
+
+    def split(self, value: object) -> Written:
+        try:
+            return self.write(value, MISSING)
+        except RecursionError:
+            raise Problem("contains itself, or is nested too deeply") from None
+        except Exception as error:
+            raise Problem(f"has no form in JSON ({error})", *self.path) from error
+
+    def shape(self, *shape: object) -> int:
+        return self.table.setdefault(shape, len(self.table))
+
+    def named(self, cls: type) -> int:
+        self.classes[index := self.shape("class", *lineage(cls))] = cls
+        return index
+
+    def part(self, key: str | int, value: Any, given: Any) -> Written:
+        self.path.append(key)
+        written = self.write(value, given)
+        self.path.pop()
+        return written
+
+    def write(self, value: Any, given: Any) -> Written:
+        cls = type(value)
+        if cls in ATOMS or cls is float and math.isfinite(value):
+            if given is not MISSING and given != value:
+                raise _Custom
+            return value, PLAIN
+        if kind := _SCALAR_KINDS.get(cls):
+            return self.scalar(kind, value, given)
+        if kind := _CONTAINER_KINDS.get(cls):
+            return self.mapping(kind, value, given) if kind in MAPPINGS else self.sequence(kind, value, given)
+        if HAS_PYDANTIC and not isinstance(value, Enum) and (record := record_of(cls)):
+            return self.record(record, value, given)
+        if isinstance(value, Iterator) and given is not MISSING:
+            raise _Custom
+        if isinstance(value, Iterator):
+            return self.sequence("Iterator", list(value), given)
+        data, shape = self.write(self.content(value, given), given)
+        return data, self.shape("object", self.named(cls), shape)
+
+    def content(self, value: Any, given: Any) -> Any:
+        """What stands for an instance of another class."""
+        if isinstance(value, Enum):
+            return value.value
+        bases: tuple[Any, ...] = (dict, list, tuple, set, frozenset, float)
+        for base in bases:
+            if isinstance(value, base):
+                return base(value)
+        try:
+            return json.loads(to_json(value)) if isinstance(value, str | int) else jsonable(value)
+        except Exception:
+            if given is MISSING:
+                raise
+            raise _Custom from None
+
+    def scalar(self, kind: str, value: Any, given: Any) -> Written:
+        if kind == "float":
+            if given not in (MISSING, None, json.dumps(value)) and repr(given) != repr(value):
+                raise _Custom
+            self.forms.append((self.path.copy(), "number"))
+            return json.dumps(value), self.shape(kind)
+        choices: list[tuple[Any, ...]] = [()]
+        if isinstance(value, bytes | bytearray):
+            if given is MISSING:
+                return self.binary(kind, value)
+            choices = [(encoding,) for encoding in ENCODINGS]
+        elif isinstance(value, datetime | time):
+            zone = value.tzinfo.key if isinstance(value.tzinfo, zoneinfo.ZoneInfo) else None
+            if zone or value.fold:
+                choices = [(zone or "", value.fold)]
+        if given is MISSING:
+            return jsonable(value), self.shape(kind, *choices[0])
+        for details in choices:
+            try:
+                if (read := SCALARS[kind][1](given, *details)) == value or str(read) == str(value):
+                    return given, self.shape(kind, *details)
+            except (ValueError, TypeError, AttributeError, LookupError, ArithmeticError):
+                continue
+        raise _Custom
+
+    def binary(self, kind: str, value: bytes | bytearray) -> Written:
+        if self.has_text_bytes:
+            with contextlib.suppress(UnicodeDecodeError):
+                return value.decode(), self.shape(kind, "text")
+        self.forms.append((self.path.copy(), "Buffer"))
+        return {"base64": base64.b64encode(value).decode()}, self.shape(kind, BINARY)
+
+    def sequence(self, kind: str, value: Any, given: Any) -> Written:
+        if given is MISSING:
+            given = [MISSING] * len(value)
+        elif type(given) is not list or len(given) != len(value):
+            raise _Custom
+        parts = [self.part(index, item, given[index]) for index, item in enumerate(value)]
+        data, shapes = [part[0] for part in parts], _folded([part[1] for part in parts])
+        if kind == "list" and not any(shapes):
+            return data, PLAIN
+        return data, self.shape(kind, shapes, *([value.maxlen] if isinstance(value, deque) else []))
+
+    def mapping(self, kind: str, value: Any, given: Any) -> Written:
+        if given is not MISSING and (type(given) is not dict or len(given) != len(value)):
+            raise _Custom
+        entries = [(MISSING, MISSING)] * len(value) if given is MISSING else given.items()
+        data, items, keys = {}, {}, {}
+        for (key, item), (given_key, given_item) in zip(value.items(), entries, strict=True):
+            text, shape = self.key(key, given_key)
+            keys[text] = shape
+            data[text], items[text] = self.part(text, item, given_item)
+        if kind == "dict" and not any(items.values()) and not any(keys.values()):
+            return data, PLAIN
+        factory = [name for name, cls in FACTORIES.items() if isinstance(value, defaultdict) and value.default_factory is cls]
+        return data, self.shape(kind, _folded(items.values()), _folded(keys.values()), *factory)
+
+    def key(self, key: Any, given: Any) -> tuple[str, int]:
+        form_count = len(self.forms)
+        data, shape = self.write(key, MISSING)
+        del self.forms[form_count:]
+        text = exact = data if isinstance(data, str) else to_json(data).decode()
+        if given != text and _is_alias(given, key):
+            text = given
+        elif isinstance(data, list | dict) or given not in (MISSING, text):
+            with contextlib.suppress(ValueError, TypeError):
+                [text] = jsonable({key: None})
+        if given not in (MISSING, text):
+            raise _Custom
+        if text != exact:
+            return text, self.shape("key", shape, to_json(data).decode())
+        return text, shape if isinstance(data, str) else self.shape("key", shape)
+
+    def dumped(self, record: Record, value: Any) -> Any:
+        """What pydantic makes of a record, with `MISSING` for the fields that it leaves to the writer."""
+        if not record.is_pydantic:
+            return dict.fromkeys(record.fields, MISSING)
+        if record.is_table:
+            # A commit has expired the fields. Without a session they stay lost, which the comparison reports.
+            with contextlib.suppress(Exception):
+                for name in record.fields:
+                    getattr(value, name)
+        dump = value.__pydantic_serializer__.to_python
+        try:
+            return dump(value, mode="json", round_trip=True, warnings=False)
+        except (ValueError, TypeError):
+            if record.is_root:
+                return MISSING
+        data: dict[str, Any] = {}
+        for name in [*record.fields, *record.extras(value)]:
+            try:
+                data |= dump(value, mode="json", round_trip=True, warnings=False, include={name})
+            except (ValueError, TypeError):
+                # Binary bytes end here. A serializer that fails by itself fails again.
+                data |= dict.fromkeys(dump(value, round_trip=True, warnings=False, include={name}), MISSING)
+        return data
+
+    def record(self, record: Record, value: Any, given: Any) -> Written:
+        data, extras = self.dumped(record, value) if given is MISSING else given, record.extras(value)
+        entries = {"root": data} if record.is_root else data
+        name_of = record.name_of
+        if not record.is_pydantic and type(entries) is dict and entries.keys() - name_of.keys():
+            name_of = {key: name for key in entries for name in record.fields if _is_alias(key, name)}
+        if type(entries) is not dict or entries.keys() - name_of.keys() - extras.keys():
+            if given is not MISSING and given != self.dumped(record, value):
+                raise _Custom
+            check_secret(value, data)
+            return data, self.shape("object", self.named(record.cls), PLAIN)
+        written, shapes, unset = dict(entries), [], []
+        given_names = record.given_names(value) if record.is_model else record.fields
+        for position, (key, part) in enumerate(entries.items()):
+            name = name_of.get(key) or key
+            item, shape = extras[key] if key in extras else getattr(value, name), PLAIN
+            if type(item) not in ATOMS or item != part:
+                written[key], shape = self.field(None if record.is_root else key, item, part)
+            shapes.append(shape)
+            if name not in given_names:
+                unset.append(position)
+        names = () if name_of is record.name_of else name_of.values()
+        shape = self.shape("root" if record.is_root else "record", self.named(record.cls), _folded(shapes), tuple(unset), *names)
+        return written["root"] if record.is_root else written, shape
+
+    def field(self, key: str | None, item: Any, given: Any) -> Written:
+        depth, form_count = len(self.path), len(self.forms)
+        try:
+            return self.write(item, given) if key is None else self.part(key, item, given)
+        except _Custom:
+            check_secret(item, given)
+            del self.path[depth:], self.forms[form_count:]
+            return given, self.shape("custom")

@@ -1,0 +1,130 @@
+"""Guarantee 14 for random types and values: each comes back as it was stored, within a language and through the other one."""
+
+import contextlib
+import dataclasses
+import json
+import random
+import subprocess
+import tempfile
+import uuid
+from typing import Any
+
+import hypothesis
+import pydantic
+import pytest
+from hypothesis import strategies as st
+from raftoral._errors import Unfit
+from raftoral._wire import schema as pb
+from raftoral._wire.rules import FORMAT_1, FORMAT_2, STRICT, UNKNOWN
+
+from functions.generated_values import TEXTS, History, portrait, typed
+from functions.sites import IS_LONG, node_command
+from support.nodes import PATIENCE
+from support.reference_data import REPOSITORY
+
+SCALE = 50 if IS_LONG else 1
+# Otherwise its caches land in the repository.
+hypothesis.configuration.set_hypothesis_home_dir(f"{tempfile.gettempdir()}/raftoral-hypothesis")
+
+
+def for_all(strategy, count, check):
+    options = {"database": None, "deadline": None, "suppress_health_check": list(hypothesis.HealthCheck), "report_multiple_bugs": False}
+    settings = hypothesis.settings(max_examples=count * SCALE, phases=[hypothesis.Phase.generate], **options)
+    hypothesis.seed(14)(settings(hypothesis.given(strategy)(lambda drawn: check(drawn))))()
+
+
+def check_round_trips(*each_rules):
+    def check(data):
+        hint, values = data.draw(typed())
+        for value in [data.draw(values) for _ in range(3)]:
+            for rules in each_rules:
+                # The sender of a signal does not know the hint.
+                for known in hint, UNKNOWN:
+                    packed = rules.pack(value, known, "it")
+                    if known is hint or len(packed.payloads[0].metadata) > 1:
+                        assert portrait(rules.step_result("it", packed, hint)) == portrait(value), "wrong result"
+
+    for_all(st.data(), 150, check)
+
+
+def test_a_python_value_comes_back_as_it_was_stored(caplog):
+    check_round_trips(FORMAT_2, STRICT)
+    assert not caplog.records
+
+
+def test_the_judge_finds_the_wrong_results_of_format_1():
+    def check(data):
+        hint, values = data.draw(typed(1))
+        value = data.draw(values)
+        with contextlib.suppress(RuntimeError, ValueError, TypeError):
+            assert portrait(FORMAT_1.unpack(FORMAT_1.pack(value, hint, "it"), hint, "it")) == portrait(value), "wrong result"
+
+    with pytest.raises(AssertionError, match="wrong result"):
+        for_all(st.data(), 150, check)
+
+
+def model_of(fields, is_dataclass):
+    """`fields` maps a name to None if it is required, to a default, or to "drawn"."""
+    make = dataclasses.field if is_dataclass else pydantic.Field
+    options = {None: {}, "drawn": {"default_factory": lambda: uuid.uuid4().int}}
+    made = {name: (int, make(**options.get(default, {"default": default}))) for name, default in fields.items()}
+    if is_dataclass:
+        return dataclasses.make_dataclass("Order", [(name, *field) for name, field in made.items()], kw_only=True)
+    return pydantic.create_model("Order", **made)
+
+
+def test_a_replay_with_a_changed_model_sees_what_the_run_saw_or_stalls():
+    for seed in range(80 * SCALE):
+        drawn = random.Random(seed)
+        rules, is_dataclass, history = drawn.choice([FORMAT_2, STRICT]), drawn.random() < 0.5, History()
+        fields = {name: drawn.choice([None, 1, "drawn"]) for name in "abc"}
+        old = model_of(fields, is_dataclass)
+        rows = [{name: drawn.randrange(5, 99) for name in fields if not fields[name] or drawn.random() < 0.5} for _ in range(2)]
+        if drawn.random() < 0.5:
+            packed = rules.pack([old(**row) for row in rows], list[old], "it")
+        else:
+            packed = rules.pack_all([[row | drawn.choice([{}, {"unknown": 3}]) for row in rows]], "it")
+        seen = rules.step_result("it", packed, list[old], history)
+        history.is_replaying = True
+
+        edit = drawn.choice(["none", "add", "add drawn", "remove", "rename", *["default"] * rules.is_strict])
+        moved = fields.pop("a") if edit in ("remove", "rename") else None
+        fields |= {"add": {"new": 2}, "add drawn": {"new": "drawn"}, "rename": {"z": moved}, "default": {"a": 2}}.get(edit, {})
+        new = model_of(fields, is_dataclass)
+        try:
+            replays = [rules.step_result("it", packed, list[new], history) for _ in range(2)]
+        except Unfit:
+            assert edit in ("add drawn", "rename", "remove" if len(history.markers) else ""), seed
+        else:
+            assert replays[0] == replays[1], seed
+            for before, after in zip(seen, replays[0], strict=True):
+                assert all(getattr(after, name) == getattr(before, name.replace("z", "a")) for name in fields.keys() - {"new"}), seed
+        assert rules.step_result("it", packed, list[old], history) == seen, seed
+
+
+def node(*arguments, lines=()):
+    command = [*node_command(), REPOSITORY / "Tests/TypeScript/generated_values.js", *map(str, arguments)]
+    done = subprocess.run(command, input="\n".join(lines), capture_output=True, text=True, timeout=PATIENCE * SCALE, check=False)
+    assert done.returncode == 0, done.stderr
+    return done.stdout.split()
+
+
+def test_a_javascript_value_comes_back_as_its_type_says_or_is_refused():
+    node("check", 3_000 * SCALE)
+
+
+def test_a_value_passes_from_python_through_typescript():
+    # JavaScript has one type for 1 and 1.0, and bytes that are text are a string for it.
+    floats = st.floats().filter(lambda number: not number.is_integer())
+    leaves = st.none() | st.booleans() | st.integers() | st.integers(2**53 - 2, 2**64) | floats | TEXTS | st.binary().map(b"\xff".__add__)
+    sent = []
+    for_all(st.recursive(leaves, lambda inner: st.lists(inner) | st.dictionaries(TEXTS, inner), max_leaves=6), 60, sent.append)
+    lines = node("echo", lines=[STRICT.pack_all([value], "it").SerializeToString().hex() for value in sent])
+    for value, line in zip(sent, lines, strict=True):
+        returned = FORMAT_2.unpack(pb.Payloads.FromString(bytes.fromhex(line)), Any, "it")
+        assert json.dumps(returned, sort_keys=True, default=repr) == json.dumps(value, sort_keys=True, default=repr)
+
+
+def test_a_value_passes_from_typescript_through_python():
+    received = [STRICT.unpack(pb.Payloads.FromString(bytes.fromhex(line)), Any, "it") for line in node("send", 300 * SCALE)]
+    node("receive", 300 * SCALE, lines=[STRICT.pack(value, Any, "it").SerializeToString().hex() for value in received])

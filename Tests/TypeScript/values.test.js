@@ -1,0 +1,75 @@
+// What the generated values do not reach: schemas that draw or change, codecs, the log, and two copies of the errors.
+
+const assert = require("node:assert/strict");
+const { randomUUID } = require("node:crypto");
+const { test } = require("node:test");
+const { convert } = require("../../SDKs/TypeScript/dist/wire/codec");
+const { FORMAT_2, LOGGED_LOSS_COUNT_MAX, STRICT } = require("../../SDKs/TypeScript/dist/wire/rules");
+
+/** As Zod's array of objects: it drops unknown keys, and calls a function for each absent one. */
+function schemaOf(defaults) {
+  const read = (row) => Object.fromEntries(Object.entries(defaults).map(([key, draw]) => [key, row[key] ?? draw()]));
+  return { "~standard": { validate: (rows) => ({ value: rows.map(read).map(Object.freeze) }) } };
+}
+
+for (const rules of [FORMAT_2, STRICT]) {
+  test(`a replay sees the defaults that the run saw, or stalls (strict: ${rules.isStrict})`, async () => {
+    const markers = new Map();
+    const pins = { isReplaying: false, pinned: (key) => markers.get(key), pin: (key, payload) => markers.set(key, payload) };
+    const read = (fields) => rules.validated([{ count: 5, unknown: 1 }, {}], schemaOf(fields), "it", { pins, key: "input" });
+    let now = 0;
+    const drawn = { id: randomUUID, at: () => new Date(now) };
+    const fields = { ...drawn, count: () => 1 };
+    const seen = await read(fields);
+    pins.isReplaying = true;
+    now++;
+    assert.deepEqual(await read(fields), seen);
+    assert.deepEqual((await read({ ...fields, added: () => 2 }))[1], { ...seen[1], added: 2 });
+    assert.equal((await read({ ...drawn, count: () => 2 }))[1].count, rules.isStrict ? 1 : 2);
+    await assert.rejects(read({ ...fields, added: randomUUID }), /value\[0\].added is new/);
+    await assert.rejects(read({ ...drawn, quantity: () => 1 }), /value\[0\].count is now dropped/);
+  });
+}
+
+test("notes pass a codec that drops metadata", async () => {
+  const reverse = (encoding) => (payloads) =>
+    payloads.map(({ data }) => ({ metadata: { encoding: Buffer.from(encoding) }, data: Buffer.from(data).reverse() }));
+  const codec = { encode: reverse("binary/reversed"), decode: reverse("json/plain") };
+  const packed = STRICT.pack([{ hidden: 5n }, 7], "it");
+  await convert("Payloads", packed, codec, "encode");
+  assert.doesNotMatch(Object.values(packed.payloads[0].metadata).join(), /hidden/);
+  assert.throws(() => STRICT.unpack(packed), /connect with the codec/);
+  await convert("Payloads", packed, codec, "decode");
+  assert.deepEqual(STRICT.unpackAll(packed), [{ hidden: 5n }, 7]);
+});
+
+test("notes that do not fit their data are refused", () => {
+  for (const notes of ["{", '{"forms":[[["__proto__","a"],"number"]]}', '{"forms":[[["a"],"new"]]}']) {
+    const packed = STRICT.pack([{ a: 5n }], "it");
+    packed.payloads[0].metadata["raftoral-notes"] = Buffer.from(notes);
+    assert.throws(() => STRICT.unpack(packed), /malformed/);
+  }
+});
+
+test("a loss is logged once, and the log is bounded", () => {
+  const lines = [];
+  const lose = (key) => FORMAT_2.pack([{ [key]: new Date(NaN) }], "it", { warn: (line) => lines.push(line) });
+  for (const key of ["due", "due"]) lose(key);
+  assert.equal(lines.length, 1);
+  assert.match(lines[0], /value.due is an invalid Date/);
+  for (let index = 0; index < LOGGED_LOSS_COUNT_MAX; index++) lose(`due${index}`);
+  assert.equal(lines.length, LOGGED_LOSS_COUNT_MAX);
+});
+
+test("the errors of a second copy of the package are the same", () => {
+  const path = require.resolve("../../SDKs/TypeScript/dist/errors");
+  const first = require(path);
+  delete require.cache[path];
+  const second = require(path);
+  class Declined extends second.Failed {}
+  assert.notEqual(first.Failed, second.Failed);
+  assert.ok(first.intended(new Declined()) instanceof Declined && new second.TimedOut() instanceof first.TimedOut);
+  for (const other of [new first.Failed(), null, "text"])
+    assert.ok(!(other instanceof Declined || other instanceof first.TimedOut));
+  assert.equal(new Declined().type, "Declined");
+});

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import contextvars
 import functools
 import inspect
 import signal
@@ -11,13 +12,15 @@ from typing import Any, Concatenate, Generic, Literal, ParamSpec, Protocol, Type
 
 from ._client.blocking import BlockingClient
 from ._client.client import Client
+from ._client.functions import StartOptions, rules_of
 from ._client.handle import Handle
-from ._client.starts import StartOptions, start
+from ._client.starts import pack_input, start
 from ._errors import UsageError
-from ._replay.calls import check_choice
 from ._replay.context import Context
+from ._replay.options import check_choice
 from ._wire import values
 from ._wire.messages import Duration, duration, seconds
+from ._wire.rules import Rules
 from ._wire.settings import ConnectOptions, Settings, check_names
 from ._worker.worker import ServeOptions, Worker
 
@@ -26,34 +29,50 @@ R = TypeVar("R")
 R_co = TypeVar("R_co", covariant=True)
 Body = Callable[Concatenate[Context, P], Coroutine[Any, Any, R]]
 Address = str | Sequence[str] | None
+# The blocks of `serve` and `connect` around the calling code, the innermost last.
+_blocks: contextvars.ContextVar[tuple[tuple["App", Client], ...]] = contextvars.ContextVar("blocks", default=())
+
+
+def _target(client: Client) -> object:
+    return client.settings.namespace, frozenset(client.settings.addresses)
 
 
 class Function(Generic[P, R_co]):
     """A durable function, as `App.function` returns it."""
 
+    _is_remote = False
+    _remote_hint: Any = Any
+
     def __init__(self, app: "App", name: str, body: Callable[..., Any], queue: str) -> None:
         self.name, self._app, self._body, self._queue = name, app, body, queue
         self._parameters = values.Parameters(body, skipped=1)
         self._options: StartOptions = {}
+        self._hints: dict[Rules, Any] = {}
         self.__doc__ = body.__doc__
 
     def __repr__(self) -> str:
         return f"<Function {self.name} of {self._queue!r}>"
 
-    @functools.cached_property
+    @property
     def _result_hint(self) -> Any:
-        return values.result_hint(self._body)
+        return self._hint_for(rules_of(self))
+
+    def _hint_for(self, rules: Rules) -> Any:
+        """The type of its result. It is read late, because it may name a class that follows the function."""
+        if rules not in self._hints:
+            self._hints[rules] = self._remote_hint if self._is_remote else rules.result_hint(self._body)
+        return self._hints[rules]
 
     def options(self, **options: Unpack[StartOptions]) -> "Function[P, R_co]":
         """Options stand apart from arguments: `buy.options(id="order-7").start(order)`. They also hold for `Context.child`."""
         check_names(options, StartOptions)
         changed: Function[P, R_co] = object.__new__(Function)
-        changed.__dict__.update(self.__dict__, _options=self._options | options, _result_hint=self._result_hint)
+        changed.__dict__.update(self.__dict__, _options=self._options | options)
         return changed
 
     async def start(self, /, *args: P.args, **kwargs: P.kwargs) -> Handle[R_co]:
         """Returns once the run is stored. If its id exists, it returns that run instead, and the arguments are ignored."""
-        return await start(self._app._connected(), self, self._parameters.pack(args, kwargs))
+        return await start(self._app._connected(), self, pack_input(self, args, kwargs))
 
     def handle(self, id: str) -> Handle[R_co]:
         """The run with this id, which any process may have started. It makes no call."""
@@ -82,6 +101,10 @@ class App:
     `on_max_attempts` says what a step does that has used up its attempts, unless it has that option itself: "pause" waits for an
     operator, and "fail" raises `StepFailed`. With None, the namespace decides. Serving raises `UsageError` if the app chooses to
     pause, and the server cannot.
+
+    `strict=True` refuses what is right in some programs and wrong in others: a stored value that loses a part, and a change of code
+    that a waiting run might misread. It also makes "pause" the default. Choose it for all new apps. A run keeps the choice with
+    which it began.
     """
 
     def __init__(
@@ -134,7 +157,8 @@ class App:
     def remote(self, name: str, *, queue: str, type: Any = Any) -> Function[..., Any]:
         """A function or a Temporal workflow whose code is elsewhere. `type` is that of its result."""
         function: Function[..., Any] = Function(self, name, lambda _, *arguments: None, queue)
-        function._result_hint = type
+        function._is_remote = True
+        function._remote_hint = type
         return function
 
     @contextlib.asynccontextmanager
@@ -174,19 +198,38 @@ class App:
     @contextlib.asynccontextmanager
     async def _open(self, client: Client) -> AsyncIterator[Client]:
         self._clients.append(client)
+        _blocks.set((*_blocks.get(), (self, client)))
+        # Steps begin in the channel's context.
+        client.channel.context.run(_blocks.set, _blocks.get())
         try:
             await client.open()
             yield client
         finally:
             self._clients.remove(client)
+            # A fixture or a lifespan may leave the block in another context, where a token would not work.
+            _blocks.set(tuple(block for block in _blocks.get() if block[1] is not client))
             client.channel.close()
             await asyncio.sleep(0)
 
     def _connected(self) -> Client:
+        """The client of the enclosing block. Code outside all blocks, such as a request's handler, gets the one that serves."""
         loop = asyncio.get_running_loop()
-        for client in reversed(self._clients):
-            if client.channel.loop is loop:
-                return client
+        clients = [client for client in self._clients if client.channel.loop is loop]
+        for app, own in reversed(_blocks.get()):
+            if app is self and own.channel.loop is loop:
+                if own in clients:
+                    return own
+                # A task that has outlived its block must not reach another namespace.
+                clients = [client for client in clients if _target(client) == _target(own)]
+                break
+        clients = [client for client in clients if client.worker] or clients
+        if len(clients) > 1 and len(set(map(_target, clients))) > 1:
+            raise UsageError(
+                f"the app '{self.queue}' is connected to several namespaces or clusters: "
+                "do this within the `async with app.connect(...)` of the one that you mean"
+            )
+        if clients:
+            return clients[-1]
         for client in self._clients:
             client.check_caller()
         raise UsageError(f"the app '{self.queue}' is not connected: do this within `async with app.serve()` or `app.connect()`")

@@ -5,7 +5,7 @@ import random
 import uuid
 
 import pytest
-from raftoral._replay.events import FORMAT
+from raftoral._replay.formats import FORMAT
 
 from functions.generated_programs import Generator, signals
 from functions.sites import VARIANTS, Site, failure, needs_raftoral, result

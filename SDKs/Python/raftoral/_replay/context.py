@@ -1,26 +1,29 @@
 """What a durable function can do."""
 
 import asyncio
+import contextvars
 import functools
 import inspect
 import logging
 from collections.abc import Callable
 from datetime import UTC, datetime
 from random import Random
-from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec, TypeVar, cast, overload
+from typing import Any, Literal, NoReturn, ParamSpec, TypeVar, cast, overload
 from uuid import UUID
 
 from .._errors import TimedOut
+from .._wire import schema as pb
 from .._wire import values
 from .._wire.messages import Duration, command, seconds
+from .._wire.rules import digest
 from .calls import Calls, begin_child
-from .loop import Future
-from .operations import Operation
+from .definitions import TypedDefinition
+from .internals import calling_line, running_loop
+from .operations import now
 from .run import ContinueAsNew, Run
 from .saga import Saga
-
-if TYPE_CHECKING:
-    from .._app import Function
+from .signals import NOTHING
+from .state import Operation
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -28,15 +31,11 @@ D = TypeVar("D")
 _MISSING: Any = object()
 
 
-async def now() -> str:
-    return datetime.now(UTC).isoformat()
-
-
 class _RunLogger(logging.LoggerAdapter[logging.Logger]):
     run: Run
 
     def isEnabledFor(self, level: int) -> bool:
-        is_quiet = (self.run.is_replaying or self.run.is_evicted or self.run.is_copy) and asyncio._get_running_loop() is self.run
+        is_quiet = (self.run.is_replaying or self.run.is_evicted or self.run.is_copy) and running_loop() is self.run
         return not is_quiet and super().isEnabledFor(level)
 
 
@@ -57,21 +56,27 @@ class Context(Calls):
 
     async def sleep(self, span: Duration) -> None:
         """Waits for seconds or a `timedelta`, and needs no worker meanwhile."""
+        if self._run.is_abandoned:
+            await self._never()
         self._run.check_access()
         await asyncio.sleep(seconds(span))
 
     async def now(self) -> datetime:
-        """The time in UTC. It is a step, so a replay gets the same."""
+        """The server's time in UTC. It is a step, so a replay gets the same."""
         return datetime.fromisoformat(await self._step(now, (), {}, None))
 
     def random(self) -> float:
         """A number from 0 up to 1 that a replay repeats. Readers of the history can compute it, so it is no secret."""
-        return Random(self.uuid().int).random()
+        return Random(self._draw("r").int).random()
 
     def uuid(self) -> UUID:
         """A new id that a replay repeats. It is no secret either."""
-        self._run.check_access()
-        return UUID(self._run.key(self._run.next_id("uuid")))
+        return self._draw("u")
+
+    def _draw(self, kind: Literal["u", "r"]) -> UUID:
+        run = self._run
+        run.check_access()
+        return UUID(run.key(f"uuid-{run.draws.next(run, kind)}"))
 
     @overload
     async def receive(self, name: str, type: type[R], *, timeout: Duration | None = None) -> R: ...
@@ -80,29 +85,35 @@ class Context(Calls):
     @overload
     async def receive(self, name: str, type: Any = Any, *, timeout: Duration | None = None, default: Any = ...) -> Any: ...
     async def receive(self, name: str, type: Any = Any, *, timeout: Duration | None = None, default: Any = _MISSING) -> Any:
-        """Takes the oldest signal of this name, or waits for one. After `timeout` it returns `default`, or raises `TimedOut`."""
+        """Takes the oldest signal of this name, or waits for one. After `timeout` it returns `default`, or raises `TimedOut`.
+
+        A signal that does not fit `type` is set aside, and the wait continues.
+        """
         run = self._run
+        if run.is_abandoned:
+            await self._never()
         run.check_access()
-        if not run.signals[name]:
-            try:
-                async with asyncio.timeout(None if timeout is None else seconds(timeout)):
-                    while not run.signals[name]:
-                        run.receivers[name] = [*(one for one in run.receivers[name] if not one.done()), Future(run)]
-                        await run.receivers[name][-1]
-            except TimeoutError:
-                if default is _MISSING:
-                    raise TimedOut(f"the signal '{name}' has not arrived in time") from None
-                return default
+        if (value := run.signals.take(run, name, type)) is not NOTHING:
+            return value
+        limit = asyncio.timeout(None if timeout is None else seconds(timeout))
+        run.timed_signal = name
         try:
-            return values.unpack(run.signals[name].popleft(), type)
-        except ValueError as error:
-            raise ValueError(f"the signal '{name}' does not fit its type; catch this ValueError to skip it: {error}") from None
+            async with limit:
+                run.timed_signal = None
+                while value is NOTHING:
+                    await run.signals.arrival(run, name, calling_line())
+                    value = run.signals.take(run, name, type)
+        except TimeoutError:
+            if default is _MISSING:
+                raise TimedOut(f"the signal '{name}' has not arrived in time") from None
+            return default
+        return value
 
     async def send(self, id: str, name: str, value: object = None) -> None:
         """Sends a signal to the run with this id. Raises `StepFailed` if none is running."""
         run = self._run
         run.check_access()
-        run.host.check_payload(packed := values.pack(value), f"the signal {name}")
+        packed = run.stored(run.rules.pack_all, [value], what=f"the signal {name}")
         signal = Operation(run, run.next_id(f"signal {name}"))
         signal.command = command(
             "signal_external_workflow_execution", execution={"workflow_id": id}, signal_name=name, input=packed, control=signal.id
@@ -112,7 +123,7 @@ class Context(Calls):
     def on_query(self, name: str, handler: Callable[..., object]) -> None:
         """Answers `Handle.query` from now on, also after the run has ended. The handler must change nothing."""
         self._check_reader(handler)
-        self._run.queries[name] = handler
+        self._run.queries[name] = handler, contextvars.copy_context()
 
     def on_update(self, name: str, handler: Callable[P, object], *, validator: Callable[P, object] | None = None) -> None:
         """Answers `Handle.update` from now on. A validator that raises or returns False rejects the update without a trace."""
@@ -124,11 +135,18 @@ class Context(Calls):
         if inspect.iscoroutinefunction(reader):
             self._run.refuse("a query or a validator cannot wait: make it a plain def")
 
-    async def child(self, function: "Function[P, R]", /, *args: P.args, **kwargs: P.kwargs) -> R:
+    async def child(self, function: TypedDefinition[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R:
         """Runs another function with its own history, and returns its result. Raises `RunFailed`."""
-        return cast(R, values.unpack(await begin_child(self._run, function, args, kwargs, True), function._result_hint))
+        run = self._run
+        run.check_access()
+        # Format 1 has started its child even if the hint could not be read.
+        if run.rules.format > 1:
+            run.convert(function._hint_for, run.rules)
+        result = await (child := begin_child(run, function, args, kwargs, True))
+        hint = function._hint_for(run.rules)
+        return cast(R, run.convert(run.rules.unpack, result, hint, f"the result of {function.name}", run, child.id))
 
-    async def start_child(self, function: "Function[P, Any]", /, *args: P.args, **kwargs: P.kwargs) -> str:
+    async def start_child(self, function: TypedDefinition[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> str:
         """Starts a run that outlives this one, and returns its id."""
         await (child := begin_child(self._run, function, args, kwargs, False))
         return child.workflow_id
@@ -160,7 +178,7 @@ class Context(Calls):
         fields = {}
         for name, value in attributes.items():
             data = values.to_json(value.astimezone(UTC).isoformat() if isinstance(value, datetime) else value)
-            fields[name] = run.attributes[name] = {"metadata": {"encoding": b"json/plain"}, "data": data}
+            fields[name] = run.attributes[name] = pb.Payload(metadata={"encoding": b"json/plain"}, data=data)
             if value is None:
                 del run.attributes[name]
         if fields and not run.is_replaying:
@@ -185,5 +203,6 @@ class Context(Calls):
             run.refuse("only the function itself can continue as new, and not one of its tasks or handlers")
         if run.updates.are_running():
             run.refuse("the next run would lack what a running update still changes: first await ctx.wait_for_updates()")
-        run.host.check_payload(packed := run.function._parameters.pack(args, kwargs), "the input of the next run")
-        raise ContinueAsNew(packed)
+        parameters = run.function._parameters
+        packed = run.stored(run.rules.pack_arguments, parameters, args, kwargs, what=f"the input of {run.function.name}")
+        raise ContinueAsNew(packed, digest(parameters, args, kwargs, packed))

@@ -1,91 +1,49 @@
-"""Gives a run the events of its history, one at a time, and lets the code run until it is blocked after each.
-
-A live run takes the same path as a replay, so races have the same winner.
-"""
+"""What each kind of event does to a run."""
 
 import functools
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Any
 
 from .._errors import Mismatch, RunFailed, StepFailed
-from .._wire import values
-from .._wire.failures import Failure, ending, error_of, is_own_file
-from .._wire.messages import Message, enum_value
+from .._wire import schema as pb
+from .._wire.failures import ending, error_of
+from .._wire.names import STREAM_SIGNAL
 from .context import Context
-from .operations import Child, Operation, Step
+from .formats import rules_of
+from .ids import well_formed
+from .operations import Child, Step
 from .run import Run
+from .signals import Signal
+from .state import Operation, changed
+from .waits import main_line
 
-# The form of ids, markers and headers in histories. The first workflow task records it.
-FORMAT = 1
-STREAM_SIGNAL = "raftoral/stream"
-_SCHEDULED, _STARTED, _COMPLETED = (
-    enum_value(f"EVENT_TYPE_WORKFLOW_TASK_{name}") for name in ("SCHEDULED", "STARTED", "COMPLETED")
-)
-_MARKER, _ACCEPTED = enum_value("EVENT_TYPE_MARKER_RECORDED"), enum_value("EVENT_TYPE_WORKFLOW_EXECUTION_UPDATE_ACCEPTED")
+# A worker sends it to get a workflow task in which it can refuse a wake-up from outside.
+WAKE_SIGNAL = "raftoral/wake"
+# A failure with this source asks the server to pause its step.
+PAUSE_SOURCE = "raftoral/pause"
 _REUSE_REMEDY = "a child can take a used id only after its run has ended, with the option reuse"
 _SERVER_ATTRIBUTES = ("Temporal", "Raftoral", "BuildIds", "BinaryChecksums")
 
-Handler = Callable[[Run, Message, int], None]
-_HANDLERS: dict[int, tuple[str, Handler]] = {}
-
-
-def feed(run: Run, events: Sequence[Message]) -> None:
-    """Skips the events that the run has read already."""
-    kinds = [event.event_type for event in events]
-    # A workflow task has decided on all events before its completion.
-    decided_count = len(kinds) - kinds[::-1].index(_COMPLETED) if _COMPLETED in kinds else 0
-    if _MARKER in kinds:
-        _read_patches(run, events)
-    first_id = events[0].event_id if events else 0
-    for index, kind in enumerate(kinds):
-        if first_id + index <= run.read_id:
-            continue
-        if kind != _SCHEDULED and kind != _STARTED:
-            run.read_id = first_id + index
-        if known := _HANDLERS.get(kind):
-            run.is_replaying = index < decided_count or kind == _ACCEPTED
-            known[1](run, getattr(events[index], known[0]), first_id + index)
-            if run.ready:
-                # A live update runs before its event exists.
-                if kind != _ACCEPTED:
-                    run.event = events[index]
-                run.settle()
-    run.is_replaying = False
-
-
-def _read_patches(run: Run, events: Sequence[Message]) -> None:
-    for event in events:
-        if "patch-data" in (details := event.marker_recorded_event_attributes.details):
-            run.patches.setdefault(values.unpack(details["patch-data"])["id"], True)
+# Gets the attributes and the id of an event.
+Handler = Callable[[Run, Any, int], None]
+HANDLERS: dict[int, tuple[str, Handler]] = {}
+_StepEnd = pb.ActivityTaskFailedEventAttributes | pb.ActivityTaskTimedOutEventAttributes | pb.ActivityTaskCanceledEventAttributes
 
 
 def _on(*names: str) -> Callable[[Handler], Handler]:
     def register(handler: Handler) -> Handler:
-        _HANDLERS.update({enum_value(f"EVENT_TYPE_{name.upper()}"): (f"{name}_event_attributes", handler) for name in names})
+        HANDLERS.update({getattr(pb, f"EVENT_TYPE_{name.upper()}"): (f"{name}_event_attributes", handler) for name in names})
         return handler
 
     return register
 
 
-def _position(run: Run) -> str:
-    place = ""
-    waiting: Any = run.main.get_coro()
-    while frame := getattr(waiting, "cr_frame", None):
-        if not is_own_file(frame.f_code.co_filename) and not frame.f_globals["__name__"].startswith("asyncio"):
-            place = f" at {frame.f_code.co_filename}:{frame.f_lineno}"
-        waiting = getattr(waiting, "cr_await", None)
-    return place
-
-
 def mismatch(run: Run, event_id: int, recorded: str) -> Mismatch:
-    """Diagnosis and repairs read the beginning of the message. A bug that has ended the function is raised instead."""
+    """A bug that has ended the function is raised instead."""
     if run.main.done():
         run.closing_command()
-    doing = f"waits for {', '.join(list(run.unsent or run.open)[:5]) or 'a message'}{_position(run)}"
-    return Mismatch(
-        f"[TMPRL1100] Event {event_id} records {recorded}, but the function {'has ended' if run.main.done() else doing}. "
-        "If its steps have changed, restore the former code, or guard the change with ctx.patched"
-    )
+    doing = f"waits for {', '.join(list(run.unsent or run.open)[:5]) or 'a message'}{main_line(run)}"
+    return changed(event_id, recorded, "has ended" if run.main.done() else doing)
 
 
 def _match(run: Run, operation_id: str, event_id: int) -> Any:
@@ -97,7 +55,7 @@ def _match(run: Run, operation_id: str, event_id: int) -> Any:
     return operation
 
 
-def _inherit(run: Run, attributes: Message) -> None:
+def _inherit(run: Run, attributes: pb.SearchAttributes) -> None:
     for name, payload in attributes.indexed_fields.items():
         if payload.data in (b"", b"null"):
             run.attributes.pop(name, None)
@@ -106,35 +64,36 @@ def _inherit(run: Run, attributes: Message) -> None:
 
 
 @_on("workflow_execution_started")
-def _started(run: Run, event: Message, _: int) -> None:
+def _started(run: Run, event: pb.WorkflowExecutionStartedEventAttributes, _: int) -> None:
     run.start(event, Context)
     if event.HasField("search_attributes"):
         _inherit(run, event.search_attributes)
 
 
 @_on("workflow_task_started")
-def _task_started(run: Run, event: Message, _: int) -> None:
+def _task_started(run: Run, event: pb.WorkflowTaskStartedEventAttributes, _: int) -> None:
     run.is_long = event.suggest_continue_as_new
 
 
 @_on("workflow_task_completed")
-def _task_completed(run: Run, event: Message, _: int) -> None:
+def _task_completed(run: Run, event: pb.WorkflowTaskCompletedEventAttributes, _: int) -> None:
     run.seems_long = run.is_long
-    if event.HasField("sdk_metadata") and max(event.sdk_metadata.lang_used_flags, default=0) > FORMAT:
-        run.refuse("a newer SDK has written this history: upgrade the package raftoral")
+    run.has_recorded_rules = True
+    if event.HasField("sdk_metadata"):
+        rules_of(event.sdk_metadata.lang_used_flags)
 
 
 @_on("workflow_execution_signaled")
-def _signaled(run: Run, event: Message, _: int) -> None:
-    if (name := event.signal_name) != STREAM_SIGNAL:
-        run.signals[name].append(event.input)
-        for receiver in run.receivers.pop(name, ()):
-            if not receiver.done():
-                receiver.set_result(None)
+def _signaled(run: Run, event: pb.WorkflowExecutionSignaledEventAttributes, event_id: int) -> None:
+    if event.signal_name == WAKE_SIGNAL:
+        run.wakeup_count += 1
+        run.was_woken_from_outside = not run.is_replaying
+    elif event.signal_name != STREAM_SIGNAL:
+        run.signals.add(event.signal_name, Signal(event_id, event.input))
 
 
 @_on("workflow_execution_cancel_requested")
-def _cancel_requested(run: Run, _: Message, __: int) -> None:
+def _cancel_requested(run: Run, _: pb.WorkflowExecutionCancelRequestedEventAttributes, __: int) -> None:
     if not run.is_cancel_requested:
         run.is_cancel_requested = True
         run.call_soon(run.main.cancel)
@@ -142,28 +101,32 @@ def _cancel_requested(run: Run, _: Message, __: int) -> None:
 
 
 @_on("activity_task_scheduled")
-def _step_scheduled(run: Run, event: Message, event_id: int) -> None:
+def _step_scheduled(run: Run, event: pb.ActivityTaskScheduledEventAttributes, event_id: int) -> None:
     step = _match(run, event.activity_id, event_id)
     if isinstance(step, Step) and not step.ticket and event.input.payloads:
         step.ticket = event.input.payloads[0].data
 
 
 @_on("activity_task_completed")
-def _step_completed(run: Run, event: Message, _: int) -> None:
+def _step_completed(run: Run, event: pb.ActivityTaskCompletedEventAttributes, _: int) -> None:
     run.recorded.pop(event.scheduled_event_id).end(event.result)
 
 
 @_on("activity_task_failed", "activity_task_timed_out", "activity_task_canceled")
-def _step_failed(run: Run, event: Message, _: int) -> None:
+def _step_failed(run: Run, event: _StepEnd, _: int) -> None:
     step = run.recorded.pop(event.scheduled_event_id)
     info = {
         "scheduled_event_id": event.scheduled_event_id, "started_event_id": event.started_event_id, "activity_id": step.id,
-        "activity_type": {"name": step.name}, "retry_state": getattr(event, "retry_state", 0),
+        "activity_type": {"name": well_formed(step.name)}, "retry_state": getattr(event, "retry_state", 0),
     }  # fmt: skip
     cause = getattr(event, "failure", None) or ending("Cancelled", "the step was cancelled")
-    step.end(
-        error=error_of(StepFailed, step.id, Failure(message=f"step {step.id} failed", cause=cause, activity_failure_info=info))
-    )
+    if cause.source == PAUSE_SOURCE and run.rules.format > 1:
+        run.refuse(
+            f"{step.id} may have acted and should pause, which this server cannot do: {cause.message}. "
+            "Fix that, and reset the workflow to before the step"
+        )
+    failure = pb.Failure(message=f"step {step.id} failed", cause=cause, activity_failure_info=info)
+    step.end(error=error_of(StepFailed, step.id, failure, run.rules))
 
 
 def _withdrawn(run: Run, operation: Operation | None, event_id: int) -> None:
@@ -174,60 +137,60 @@ def _withdrawn(run: Run, operation: Operation | None, event_id: int) -> None:
 
 
 @_on("activity_task_cancel_requested")
-def _step_withdrawn(run: Run, event: Message, event_id: int) -> None:
+def _step_withdrawn(run: Run, event: pb.ActivityTaskCancelRequestedEventAttributes, event_id: int) -> None:
     _withdrawn(run, run.recorded.get(event.scheduled_event_id), event_id)
 
 
 @_on("request_cancel_external_workflow_execution_initiated")
-def _child_withdrawn(run: Run, event: Message, event_id: int) -> None:
+def _child_withdrawn(run: Run, event: pb.RequestCancelExternalWorkflowExecutionInitiatedEventAttributes, event_id: int) -> None:
     _withdrawn(run, run.open.get(event.control), event_id)
 
 
 @_on("timer_started")
-def _timer_started(run: Run, event: Message, event_id: int) -> None:
+def _timer_started(run: Run, event: pb.TimerStartedEventAttributes, event_id: int) -> None:
     _match(run, event.timer_id, event_id)
 
 
 @_on("timer_fired")
-def _timer_fired(run: Run, event: Message, _: int) -> None:
+def _timer_fired(run: Run, event: pb.TimerFiredEventAttributes, _: int) -> None:
     run.recorded.pop(event.started_event_id).end()
 
 
 @_on("timer_canceled")
-def _timer_withdrawn(run: Run, event: Message, event_id: int) -> None:
+def _timer_withdrawn(run: Run, event: pb.TimerCanceledEventAttributes, event_id: int) -> None:
     _withdrawn(run, run.recorded[event.started_event_id], event_id)
     _timer_fired(run, event, event_id)
 
 
 @_on("signal_external_workflow_execution_initiated")
-def _signal_begun(run: Run, event: Message, event_id: int) -> None:
+def _signal_begun(run: Run, event: pb.SignalExternalWorkflowExecutionInitiatedEventAttributes, event_id: int) -> None:
     _match(run, event.control, event_id)
 
 
 @_on("external_workflow_execution_signaled")
-def _signal_sent(run: Run, event: Message, _: int) -> None:
+def _signal_sent(run: Run, event: pb.ExternalWorkflowExecutionSignaledEventAttributes, _: int) -> None:
     run.recorded.pop(event.initiated_event_id).end()
 
 
-def _refusal(event: Message) -> str:
+def _refusal(event: Any) -> str:
     cause = event.DESCRIPTOR.fields_by_name["cause"].enum_type.values_by_number.get(event.cause)
     return str(cause.name.partition("CAUSE_")[2].lower().replace("_", " ")) if cause else f"cause {event.cause}"
 
 
 @_on("signal_external_workflow_execution_failed")
-def _signal_failed(run: Run, event: Message, _: int) -> None:
+def _signal_failed(run: Run, event: pb.SignalExternalWorkflowExecutionFailedEventAttributes, _: int) -> None:
     failure = ending("NotDelivered", f"'{event.workflow_execution.workflow_id}' has not got the signal: {_refusal(event)}")
     signal = run.recorded.pop(event.initiated_event_id)
     signal.end(error=error_of(StepFailed, signal.id, failure))
 
 
 @_on("start_child_workflow_execution_initiated")
-def _child_begun(run: Run, event: Message, event_id: int) -> None:
+def _child_begun(run: Run, event: pb.StartChildWorkflowExecutionInitiatedEventAttributes, event_id: int) -> None:
     _match(run, event.control, event_id).workflow_id = event.workflow_id
 
 
 @_on("child_workflow_execution_started")
-def _child_started(run: Run, event: Message, _: int) -> None:
+def _child_started(run: Run, event: pb.ChildWorkflowExecutionStartedEventAttributes, _: int) -> None:
     if isinstance(child := run.recorded.get(event.initiated_event_id), Child):
         child.is_started = True
         if not child.is_awaited:
@@ -235,12 +198,12 @@ def _child_started(run: Run, event: Message, _: int) -> None:
 
 
 @_on("child_workflow_execution_completed")
-def _child_completed(run: Run, event: Message, _: int) -> None:
+def _child_completed(run: Run, event: pb.ChildWorkflowExecutionCompletedEventAttributes, _: int) -> None:
     if child := run.recorded.pop(event.initiated_event_id, None):
         child.end(event.result)
 
 
-def _child_failed(kind: str, run: Run, event: Message, _: int) -> None:
+def _child_failed(kind: str, run: Run, event: Any, _: int) -> None:
     if not isinstance(child := run.recorded.pop(event.initiated_event_id, None), Child):
         return
     info = {
@@ -252,8 +215,8 @@ def _child_failed(kind: str, run: Run, event: Message, _: int) -> None:
         if kind == "Failed"
         else ending(kind, f"{_refusal(event)}: {_REUSE_REMEDY}" if kind == "NotStarted" else "the child has no result")
     )
-    failure = Failure(message=f"child {child.workflow_id} failed", cause=cause, child_workflow_execution_failure_info=info)
-    child.end(error=error_of(RunFailed, child.workflow_id, failure))
+    failure = pb.Failure(message=f"child {child.workflow_id} failed", cause=cause, child_workflow_execution_failure_info=info)
+    child.end(error=error_of(RunFailed, child.workflow_id, failure, run.rules))
 
 
 for _name, _kind in {"failed": "Failed", "canceled": "Cancelled", "timed_out": "TimedOut", "terminated": "Terminated"}.items():

@@ -4,9 +4,24 @@ An id is a name and its occurrence. If the occurrence depends on which of severa
 give it to another step. Such a step runs, but has no key.
 """
 
+import hashlib
 from typing import NamedTuple
 
 from .loop import RunLoop, Task
+
+# Servers refuse longer ids and names.
+ID_BYTE_COUNT_MAX = 1_000
+
+
+def well_formed(text: str) -> str:
+    """A name may come from data. One that no server would take keeps its two ends, with a hash between them."""
+    if text.isascii() and len(text) <= ID_BYTE_COUNT_MAX:
+        return text
+    data = text.encode(errors="surrogatepass")
+    if len(data) <= ID_BYTE_COUNT_MAX and data.decode(errors="ignore") == text:
+        return text
+    head, tail = data[:200].decode(errors="ignore"), data[200:][-20:].decode(errors="ignore")
+    return f"{head}~{hashlib.sha256(data).hexdigest()[:32]}~{tail}"
 
 
 class _Use(NamedTuple):
@@ -22,13 +37,14 @@ class StepIDs:
 
     def next(self, name: str, task: Task, loop: RunLoop, is_chosen: bool) -> tuple[str, bool]:
         """Returns the id, and whether the order of results has no influence on it. A chosen name is taken to be unique."""
+        name = well_formed(name)
         former = self.last.get(name)
         # Tasks with the same code will use the same names, so even the first of them gets no key.
         is_certain = is_chosen or not (task.reads_queue or task.parent and self.has_twin(task, loop))
         if former and is_certain:
             is_certain = former.is_certain and (former.moment == loop.moment or self.follows(former, task))
         use = self.last[name] = _Use(former.number + 1 if former else 1, task, loop.moment, is_certain)
-        return f"{name}#{use.number}", is_certain
+        return well_formed(f"{name}#{use.number}"), is_certain
 
     @staticmethod
     def has_twin(task: Task, loop: RunLoop) -> bool:

@@ -3,22 +3,36 @@
 import asyncio
 import collections
 import contextvars
+import gc
 import itertools
-import sys
+import threading
 import zlib
 from collections.abc import Callable
-from types import FrameType
 from typing import Any, NoReturn
 
 from .._errors import UsageError
+from . import internals
+from .cancel_scopes import CancelScopes
+from .internals import frame_at, running_loop, set_running_loop
 
 # Callbacks between two events. A function that needs more waits in a busy loop.
 CALLBACK_COUNT_MAX = 1_000_000
 _EVICTION_ROUND_COUNT = 100
+# A task may spin until its scope cancels it. So resting scopes get their turn after this many iterations of the loop.
+_SPIN_COUNT = 50
+THREAD_REMEDY = "a durable function cannot use threads: move this into a step, and make a tool an async def that calls ctx.step"
+WAKE_REMEDY = (
+    "the function waits for something outside its run, such as a shared lock, an event or a thread, which no replay repeats. "
+    "Create locks and events within the function, or use shared ones only within a step. To wake a run, send it a signal"
+)
 IO_REMEDY = "a durable function runs again after a restart, so it must do no I/O itself: move this into a step"
 
 # The sagas and the update within which the code runs.
 scopes: contextvars.ContextVar[tuple[object, ...]] = contextvars.ContextVar("scopes", default=())
+
+
+class Stalled(BaseException):
+    """Ends code that has caught a refusal and tries again, which could go on forever."""
 
 
 def current_task() -> "Task":
@@ -53,28 +67,23 @@ class Task(asyncio.Task[Any]):
     def drop_undos(self) -> None:
         """Something other than one step follows them, so it is not known which key they undo."""
         while self.undos:
-            self.undos.pop().lose_step(self.get_loop())
+            self.undos.pop().is_unclear = True
 
     def cancel(self, msg: Any = None) -> bool:
         for compensation in self.undos:
             compensation.is_interrupted = True
         loop: Any = self.get_loop()
-        # These two cancel their own task, and take that back.
-        if sys._getframe(1).f_code.co_qualname not in ("Timeout._on_timeout", "TaskGroup._on_task_done"):
+        canceller = internals.canceller(frame_at(1))
+        if not canceller:
             self.is_unwanted = True
-            if self.leaves_failed_group() and not loop.is_evicted:
+            if not loop.is_evicted and internals.leaves_failed_group(self):
                 loop.deferred[self] = None
                 return True
-        return super().cancel(msg)
-
-    def leaves_failed_group(self) -> bool:
-        """Before Python 3.13, a `TaskGroup` swallows a cancellation while it waits for the siblings of a failed task."""
-        waiting: Any = self.get_coro()
-        while frame := getattr(waiting, "cr_frame", None):
-            if frame.f_code.co_qualname == "TaskGroup.__aexit__":
-                return bool(frame.f_locals["self"]._errors)
-            waiting = waiting.cr_await
-        return False
+        ready_count = len(loop.ready)
+        is_cancelled = super().cancel(msg)
+        if canceller == "anyio":
+            loop.use_cancel_scopes().withhold(self.serial, ready_count)
+        return is_cancelled
 
     def __hash__(self) -> int:
         return self.serial
@@ -89,15 +98,21 @@ class Future(asyncio.Future[Any]):
         return self.serial
 
 
-def _is_of_asyncio(frame: FrameType) -> bool:
-    return bool(frame.f_globals.get("__name__", "").startswith("asyncio."))
-
-
 # A type checker would demand all of its methods, most of which are about I/O.
 _Base: Any = asyncio.AbstractEventLoop
 
 
 class RunLoop(_Base):  # type: ignore[misc]
+    cancel_scopes: CancelScopes | None = None
+    # The loop that this one interrupts while it runs.
+    outer: asyncio.AbstractEventLoop | None = None
+    # Counts the operations that have begun and the tasks that have ended.
+    progress = 0
+    # The eviction is over. Code that has survived it runs only when the garbage collector closes it.
+    is_abandoned = False
+    # The thread that is giving it events. At other times, only its own code may wake it.
+    feeder: int | None = None
+
     def __init__(self, workflow_id: str) -> None:
         self.ready: collections.deque[asyncio.Handle] = collections.deque()
         # asyncio keeps the tasks of all runs in one set, so their hashes have to differ.
@@ -114,34 +129,60 @@ class RunLoop(_Base):  # type: ignore[misc]
 
     def settle(self) -> None:
         """Runs the code until it is blocked. Call it from a plain callback, because tasks cannot nest."""
-        outer, ready = asyncio._get_running_loop(), self.ready
+        self.outer = running_loop()
         self.moment += 1
-        asyncio._set_running_loop(self)
+        if self.cancel_scopes:
+            self.cancel_scopes.begin_event()
+        set_running_loop(self)
         try:
-            for _ in range(CALLBACK_COUNT_MAX):
-                if not ready and self.deferred:
-                    for task in list(self.deferred):
-                        del self.deferred[task]
-                        task.cancel()
-                if not ready:
-                    break
-                if not (handle := ready.popleft()).cancelled():
-                    handle._run()
-            else:
-                self.mistake = UsageError("the function is in a loop that waits for nothing: await a signal, an event or a sleep")
+            self.drain()
+        except SystemExit as error:
+            mistake = UsageError("a function cannot exit its worker: raise Failed to end the run")
+            self.mistake = self.mistake or mistake.with_traceback(error.__traceback__)
         finally:
-            asyncio._set_running_loop(outer)
+            set_running_loop(self.outer)
         if self.mistake and not self.is_evicted:
             raise self.mistake
 
-    def inspect(self, read: Callable[..., Any], *args: Any) -> Any:
-        """Calls a query or a validator."""
-        outer, self.is_read_only = asyncio._get_running_loop(), True
-        asyncio._set_running_loop(self)
+    def drain(self) -> None:
+        ready = self.ready
+        callback_count = iteration_count = 0
+        while callback_count < CALLBACK_COUNT_MAX:
+            if not ready and self.deferred:
+                for task in list(self.deferred):
+                    del self.deferred[task]
+                    task.cancel()
+            if self.cancel_scopes:
+                iteration_count = iteration_count + 1 if ready else 0
+                if not ready:
+                    self.cancel_scopes.resume_unless_idle(self.progress)
+                elif iteration_count % _SPIN_COUNT == 0:
+                    self.cancel_scopes.resume()
+            if not ready:
+                return
+            callback_count += len(ready)
+            for _ in range(len(ready)):
+                internals.run_handle(ready.popleft())
+        ready.clear()
+        self.mistake = UsageError("the function is in a loop that waits for nothing: await a signal, an event or a sleep")
+
+    def use_cancel_scopes(self) -> CancelScopes:
+        self.cancel_scopes = self.cancel_scopes or CancelScopes(self.ready)
+        return self.cancel_scopes
+
+    def inspect(self, variables: contextvars.Context, read: Callable[..., Any], *args: Any) -> Any:
+        """Calls a query or a validator. Whatever it raises becomes an `Exception`."""
+        self.outer = running_loop()
+        self.is_read_only = True
+        set_running_loop(self)
         try:
-            return read(*args)
+            return variables.copy().run(read, *args)
+        except (Exception, KeyboardInterrupt):
+            raise
+        except BaseException as error:
+            raise UsageError(f"a query or a validator has raised {error!r}: raise an Exception instead") from error
         finally:
-            asyncio._set_running_loop(outer)
+            set_running_loop(self.outer)
             self.is_read_only = False
 
     def evict(self) -> None:
@@ -153,27 +194,38 @@ class RunLoop(_Base):  # type: ignore[misc]
             for task in self.tasks:
                 task.cancel()
             self.settle()
+        self.is_abandoned = True
 
-    def refuse(self, message: str) -> NoReturn:
-        error = UsageError(message)
+    def stall(self, error: BaseException) -> NoReturn:
+        """Raises the error, and fails the workflow task even if the code catches it."""
         if not self.is_read_only:
+            if self.mistake and running_loop() is self:
+                raise Stalled from error
             self.mistake = self.mistake or error
         raise error
+
+    def refuse(self, message: str) -> NoReturn:
+        self.stall(UsageError(message))
+
+    def check_waker(self) -> None:
+        if running_loop() is not self and self.feeder != threading.get_ident():
+            self.refuse_wakeup()
+
+    def refuse_wakeup(self) -> None:
+        """Any thread may call it. It raises nothing, because its caller is not to blame."""
+        self.mistake = self.mistake or UsageError(WAKE_REMEDY)
 
     def check_access(self) -> None:
         if self.is_read_only:
             self.refuse("a query or a validator can only read: use an update handler instead")
-        if asyncio._get_running_loop() is not self:
+        if running_loop() is not self:
             raise UsageError("only the function itself can use its context: return from this step, and begin the next one there")
 
     def create_task(
         self, coroutine: Any, *, name: str | None = None, context: contextvars.Context | None = None, **_: Any
     ) -> Task:
-        frame = sys._getframe(1)
-        while _is_of_asyncio(frame) and frame.f_back:
-            if frame.f_code.co_qualname.startswith(("as_completed", "_AsCompleted")):
-                self.refuse("as_completed begins bare coroutines in a random order: give it tasks from asyncio.create_task")
-            frame = frame.f_back
+        if internals.is_as_completed(frame_at(1)):
+            self.refuse("as_completed begins bare coroutines in a random order: give it tasks from asyncio.create_task")
         if self.is_read_only:
             self.check_access()
         task = Task(coroutine, self, name=name, context=context)
@@ -185,20 +237,33 @@ class RunLoop(_Base):  # type: ignore[misc]
     def forget(self, task: Task) -> None:
         del self.tasks[task]
         self.task_counts[task.code] -= 1
+        self.progress += 1
 
     def create_future(self) -> Future:
-        if _is_of_asyncio(frame := sys._getframe(1)):
-            if frame.f_code.co_qualname == "Queue.get":
-                current_task().has_raced = current_task().reads_queue = True
-            elif frame.f_locals.get("return_when", asyncio.ALL_COMPLETED) != asyncio.ALL_COMPLETED:
-                current_task().has_raced = True
+        internals.unbind_primitive(frame_at(1))
+        if kind := internals.kind_of_wait(frame_at(1)):
+            current_task().has_raced = True
+            current_task().reads_queue |= kind == "queue"
         return Future(self)
 
     def call_soon(
         self, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None
     ) -> asyncio.Handle:
-        self.ready.append(handle := asyncio.Handle(callback, args, self, context))
+        handle = asyncio.Handle(callback, args, self, context)
+        self.check_waker()
+        if internals.repeats_cancellation(callback):
+            self.use_cancel_scopes().repeat(callback, handle)
+        else:
+            self.ready.append(handle)
         return handle
+
+    def call_soon_threadsafe(
+        self, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None
+    ) -> asyncio.Handle:
+        if running_loop() is self:
+            self.refuse(THREAD_REMEDY)
+        self.refuse_wakeup()
+        return asyncio.Handle(callback, args, self, context)
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         """The garbage collector also reports here, at times that no replay repeats."""
@@ -206,6 +271,9 @@ class RunLoop(_Base):  # type: ignore[misc]
             self.mistake = self.mistake or context.get("exception")
 
     def get_debug(self) -> bool:
+        """Each new future asks for it, which is the only call that precedes a thread of anyio."""
+        if internals.begins_thread(frame_at(1)):
+            self.refuse(THREAD_REMEDY)
         return False
 
     def is_running(self) -> bool:
@@ -220,6 +288,22 @@ class RunLoop(_Base):  # type: ignore[misc]
     def refuse_io(self, *_: object, **__: object) -> NoReturn:
         self.refuse(IO_REMEDY)
 
-    run_in_executor = call_soon_threadsafe = getaddrinfo = getnameinfo = create_connection = create_server = refuse_io
+    run_in_executor = getaddrinfo = getnameinfo = create_connection = create_server = refuse_io
     create_unix_connection = create_datagram_endpoint = subprocess_exec = subprocess_shell = sock_connect = refuse_io
     sock_recv = sock_sendall = add_reader = add_writer = refuse_io
+
+
+_hidden: list[RunLoop] = []
+
+
+def _hide_from_finalizers(phase: str, _: object) -> None:
+    """The garbage collector interrupts any run. A finalizer that begins a task or a timer must not get that run's loop."""
+    if phase == "stop":
+        if _hidden:
+            set_running_loop(_hidden.pop())
+    elif isinstance(loop := running_loop(), RunLoop):
+        _hidden.append(loop)
+        set_running_loop(loop.outer)
+
+
+gc.callbacks.append(_hide_from_finalizers)

@@ -1,21 +1,22 @@
-"""What a function asks the cluster for. Each operation is a future that an event of the history completes."""
+"""The kinds of operations: steps, activities, children and timers."""
 
-import asyncio
 import contextvars
+import dataclasses
 import functools
 import os
 import random
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, NamedTuple
+from datetime import UTC, datetime
+from typing import Any, NamedTuple
 
-from .._wire.messages import Message, command, duration
-from .loop import Future, scopes
+from .._wire import schema as pb
+from .._wire import values
+from .._wire.messages import command, duration
+from .ids import well_formed
+from .loop import scopes
+from .state import Operation, RunState, shortened
 
-if TYPE_CHECKING:
-    from .run import Run
-    from .saga import Compensation
-
-
+Call = tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]
 # The application may seed the shared generator.
 _tickets = random.Random()
 if hasattr(os, "register_at_fork"):
@@ -33,7 +34,7 @@ class StepOptions(NamedTuple):
 
 
 @functools.lru_cache(maxsize=1_000)
-def _schedule(name: str, options: StepOptions, queue: str, lease: float, on_max_attempts: str | None) -> Message:
+def _schedule(name: str, options: StepOptions, queue: str, lease: float, on_max_attempts: str | None) -> pb.Command:
     retry = {
         "initial_interval": duration(options.backoff),
         "maximum_interval": duration(max(options.backoff, options.backoff_max)),
@@ -42,56 +43,21 @@ def _schedule(name: str, options: StepOptions, queue: str, lease: float, on_max_
     }
     return command(
         "schedule_activity_task", task_queue={"name": options.queue or queue}, retry_policy=retry,
-        activity_type={"name": name}, input={"payloads": [{"metadata": {"encoding": b"raftoral/ticket"}}]},
+        activity_type={"name": well_formed(name)}, input={"payloads": [{"metadata": {"encoding": b"raftoral/ticket"}}]},
         start_to_close_timeout=duration(options.timeout), heartbeat_timeout=duration(options.lease or lease),
     )  # fmt: skip
 
 
-class Operation(Future):
-    # Of the event that records its command.
-    event_id = 0
-    is_unwanted = False
-    # Whether it counts toward the run's open work.
-    is_work = True
-    command: Message = None
-
-    def __init__(self, run: "Run", operation_id: str, name: str = "") -> None:
-        super().__init__(run)
-        self.run, self.id, self.name, self.scopes = run, operation_id, name, scopes.get()
-        run.open[operation_id] = run.unsent[operation_id] = self
-
-    def write(self, commands: Any) -> None:
-        commands.append(self.command)
-
-    def withdrawal(self) -> Message | None:
-        """The command that cancels it, if that is possible now."""
-        return None
-
-    def cancel(self, msg: Any = None) -> bool:
-        """Once it is recorded, its caller gets the `CancelledError` only with its end."""
-        if self.done():
-            return False
-        if self.run.is_evicted or not self.event_id:
-            self.run.drop(self)
-            return super().cancel(msg)
-        if not self.is_unwanted:
-            self.is_unwanted = True
-            self.run.unwanted[self.id] = self
-        return True
-
-    def end(self, result: Message = None, error: BaseException | None = None) -> None:
-        self.run.drop(self)
-        if self.is_unwanted:
-            asyncio.Future.cancel(self)
-        else:
-            self.set_exception(error) if error else self.set_result(result)
+async def now(time: datetime | None = None) -> str:
+    """The body of `ctx.now`."""
+    return (time or datetime.now(UTC)).isoformat()
 
 
 class Activity(Operation):
     """An activity of a Temporal worker."""
 
     options: StepOptions
-    input: Message
+    input: pb.Payloads
     # A step with the option `undo`. Its attempts end only with their bodies or their leases.
     is_bound = False
 
@@ -100,50 +66,64 @@ class Activity(Operation):
         """None leaves the choice to the namespace."""
         return self.options.on_max_attempts or self.run.function._app._on_max_attempts
 
-    def describe(self, commands: Any, lease: float) -> Message:
-        (added := commands.add()).CopyFrom(_schedule(self.name, self.options, self.run.queue, lease, self.on_max_attempts))
+    def describe(
+        self, completion: pb.RespondWorkflowTaskCompletedRequest, lease: float
+    ) -> pb.ScheduleActivityTaskCommandAttributes:
+        added = completion.commands.add()
+        added.CopyFrom(_schedule(self.name, self.options, self.run.queue, lease, self.on_max_attempts))
         attributes = added.schedule_activity_task_command_attributes
         attributes.activity_id = self.id
         if self.run.header:
             attributes.header.CopyFrom(self.run.header)
         return attributes
 
-    def write(self, commands: Any) -> None:
-        self.describe(commands, 0).input.CopyFrom(self.input)
+    def write(self, completion: pb.RespondWorkflowTaskCompletedRequest) -> None:
+        self.describe(completion, 0).input.CopyFrom(self.input)
 
-    def withdrawal(self) -> Message:
+    def withdrawal(self) -> pb.Command:
         return command("request_cancel_activity_task", scheduled_event_id=self.event_id)
 
 
 class Step(Activity):
     """Its input is a random ticket, by which a worker knows that its closure is of the same history as the task."""
 
-    call: tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]
+    call: Call
     # The context variables of the code that has called it.
     variables: contextvars.Context
     hint: Any = Any
     ticket = b""
     has_key = True
     compensation: "Compensation | None" = None
-    is_eager = False
+    is_eager = is_clock = False
     # Of a bound step, also if it was cancelled too late.
-    stored_result: Message = None
+    stored_result: pb.Payloads | None = None
 
     def context_over(self, base: contextvars.Context) -> contextvars.Context:
         """The context of one attempt: the function's variables, and those of `base` that the function has not set."""
         context = base.copy()
         for variable, value in self.variables.items():
-            context.run(variable.set, value)
+            if variable is not scopes:
+                context.run(variable.set, value)
         return context
 
-    def end(self, result: Message = None, error: BaseException | None = None) -> None:
+    def prepare(self, task: pb.PollActivityTaskQueueResponse) -> "Step":
+        """Gives `ctx.now` the clock of the server, which timers follow, and which tests can skip."""
+        if self.is_clock and task.HasField("started_time"):
+            time = datetime.fromtimestamp(task.started_time.seconds, UTC).replace(microsecond=task.started_time.nanos // 1_000)
+            self.call = functools.update_wrapper(functools.partial(now, time), now), (), {}
+        return self
+
+    def read(self, result: pb.Payloads) -> Any:
+        return self.run.convert(self.run.rules.step_result, self.id, result, self.hint, self.run)
+
+    def end(self, result: pb.Payloads | None = None, error: BaseException | None = None) -> None:
         if self.is_bound:
             self.stored_result = result
         super().end(result, error)
 
-    def write(self, commands: Any) -> None:
-        attributes = self.describe(commands, self.run.host.lease)
-        if self.is_bound:
+    def write(self, completion: pb.RespondWorkflowTaskCompletedRequest) -> None:
+        attributes = self.describe(completion, self.run.host.lease)
+        if self.is_bound or self.run.rules.format > 1:
             attributes.retry_policy.non_retryable_error_types.append("RaftoralOnTimeout:wait")
         attributes.request_eager_execution = self.is_eager
         attributes.input.payloads[0].data = self.ticket = _tickets.randbytes(8)
@@ -151,11 +131,34 @@ class Step(Activity):
             attributes.input.payloads[0].metadata["undoes"] = self.compensation.undone.id.encode()
 
 
+@dataclasses.dataclass(eq=False)
+class Compensation:
+    """A step that a saga begins if its block fails."""
+
+    name: str
+    id: str
+    has_key: bool
+    call: Call
+    options: StepOptions
+    serial: int
+    undone: Step | None = None
+    # It is the option `undo` of that step, and gets its result.
+    is_bound: bool = False
+    # Something other than one step has followed it, so it is not known which key it undoes.
+    is_unclear: bool = False
+    # A timeout or a cancellation has come between the undo and its step.
+    is_interrupted: bool = False
+    variables: contextvars.Context = dataclasses.field(default_factory=contextvars.copy_context)
+
+    def complaint(self) -> str:
+        return f"it is not known which step {self.id} undoes: put one undo directly before each ctx.step"
+
+
 class Child(Operation):
     workflow_id = ""
     is_awaited, is_started = True, False
 
-    def withdrawal(self) -> Message | None:
+    def withdrawal(self) -> pb.Command | None:
         if not self.is_started:
             return None
         return command(
@@ -170,6 +173,16 @@ class Timer(Operation):
     due: float
     callback: Callable[[], object]
     context: contextvars.Context
+    summary = ""
+
+    def __init__(self, run: RunState, purpose: str, delay: float) -> None:
+        super().__init__(run, well_formed(run.next_id(purpose)), purpose)
+        self.seconds = max(round(delay, 3), 0.001)
+
+    def write(self, completion: pb.RespondWorkflowTaskCompletedRequest) -> None:
+        completion.commands.append(command("start_timer", timer_id=self.id, start_to_fire_timeout=duration(self.seconds)))
+        if self.summary:
+            values.put(shortened(self.summary), completion.commands[-1].user_metadata.summary)
 
     def when(self) -> float:
         return self.due
@@ -177,10 +190,10 @@ class Timer(Operation):
     def cancelled(self) -> bool:
         return self.is_unwanted or super().cancelled()
 
-    def withdrawal(self) -> Message:
+    def withdrawal(self) -> pb.Command:
         return command("cancel_timer", timer_id=self.id)
 
-    def end(self, result: Message = None, error: BaseException | None = None) -> None:
+    def end(self, result: pb.Payloads | None = None, error: BaseException | None = None) -> None:
         super().end()
         if not self.is_unwanted:
             self.run.call_soon(self.callback, context=self.context)

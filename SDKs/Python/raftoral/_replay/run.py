@@ -1,142 +1,127 @@
-"""The state of one run in a worker: its tasks, its open operations, and the commands that its history lacks."""
+"""One run in a worker, from its start to the command that closes it."""
 
 import asyncio
-import collections
 import contextvars
 import functools
-import hashlib
 import json
-import uuid
+import sys
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Protocol, cast
+from typing import Any
 
 from .._errors import UsageError, business_failure
+from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import KEYS_HEADER, SIGNALS_HEADER, TRACE_HEADER
 from .._wire.failures import failure_of
-from .._wire.messages import Message, Payloads, command, duration, enum_value, message_type
-from .._wire.rules import FORMAT_1
+from .._wire.messages import command
+from .._wire.names import FORMAT_HEADER
+from .._wire.rules import has_notes
+from . import internals
+from .definitions import Host
+from .draws import Draws
+from .generators import Generators
 from .ids import StepIDs
-from .loop import IO_REMEDY, Future, RunLoop, Task, scopes
-from .operations import Operation, Timer
+from .loop import IO_REMEDY, Task
+from .operations import Timer
+from .signals import Signal, Signals
+from .state import RunState
 from .updates import Updates
-
-if TYPE_CHECKING:
-    from .._app import Function
-    from .saga import Saga
-
-_Header = message_type("common.v1.Header")
-
-
-def digest(arguments: Message) -> str:
-    return hashlib.sha256(arguments.SerializeToString(deterministic=True)).hexdigest()
-
-
-class Host(Protocol):
-    """What a run needs of its worker."""
-
-    lease: float
-    # Hears the id and the arguments of each step and child, also in a replay.
-    observer: Callable[["Run", str, object], None] | None
-
-    def function(self, name: str) -> "Function[..., Any]": ...
-    def check_payload(self, message: Message, what: str) -> None: ...
 
 
 class ContinueAsNew(BaseException):
-    """Carries the arguments of the next run."""
+    """Carries the arguments of the next run, and their digest."""
 
 
-class Run(RunLoop):
-    function: "Function[..., Any]"
-    main: Task
-    # Its keys derive from this: the run that resets and repairs have started from, or what its parent or predecessor has chosen.
-    original_id: str
-    queue: str
-    # A copy only answers queries and supplies the bodies of steps.
-    is_copy = False
-    rules = FORMAT_1
-    # The attempts that use its closures.
-    hold_count = 0
-    is_eviction_due = False
-    # The size of its history, with the results that are on their way there.
-    byte_count = 0
+class Run(RunState):
+    # The last one that has woken the code.
+    event: pb.HistoryEvent
+    latest_time = 0.0
+    is_cancel_requested = False
+    # The last event that it has read, apart from those of a workflow task that the server may discard.
+    read_id = 0
+    # Whether a completed workflow task has recorded its rules.
+    has_recorded_rules = False
+    # The signal whose timeout is about to begin.
+    timed_signal: str | None = None
+    shown_wait = ""
+    # A worker has reported a wake-up from outside, and no event has woken the code since then.
+    was_woken_from_outside = False
+    wakeup_count = 0
+    result_hint: Any = Any
+    report_wakeup: Callable[["Run"], object] | None = None
 
     def __init__(self, host: Host, workflow_id: str) -> None:
-        super().__init__(workflow_id)
-        self.host, self.workflow_id = host, workflow_id
-        self.step_ids, self.updates = StepIDs(), Updates(self)
-        self.counts: dict[str, int] = {}
-        self.open: dict[str, Operation] = {}
-        self.unsent: dict[str, Operation] = {}
-        self.unwanted: dict[str, Operation] = {}
-        self.recorded: dict[int, Operation] = {}
-        # Commands that nothing waits for: patches and search attributes.
-        self.notes: list[Message] = []
-        self.signals: dict[str, collections.deque[Message]] = collections.defaultdict(collections.deque)
-        self.receivers: dict[str, list[Future]] = collections.defaultdict(list)
-        self.queries: dict[str, Callable[..., Any]] = {}
+        super().__init__(host, workflow_id)
+        self.step_ids = StepIDs()
+        self.updates = Updates(self)
+        self.generators = Generators(self)
+        self.signals = Signals()
+        self.draws = Draws()
+        self.queries: dict[str, tuple[Callable[..., Any], contextvars.Context]] = {}
         self.patches: dict[str, bool] = {}
         # Those whose block or compensations have not ended, with their tasks.
         self.sagas: dict[object, Task] = {}
-        self.header: Message = None
-        # The last one that has woken the code.
-        self.event: Message = None
-        self.latest_time = 0.0
-        self.is_replaying = self.is_cancel_requested = False
-        # The server's advice to continue as new: in the last workflow task that has started, and as the code sees it.
-        self.is_long = self.seems_long = False
-        # The last event that it has read, apart from those of a workflow task that the server may discard.
-        self.read_id = 0
+        # The search attributes that the next run inherits.
+        self.attributes: dict[str, pb.Payload] = {}
 
-    def start(self, started: Message, make_context: Callable[["Run"], object]) -> None:
-        self.function = self.host.function(started.workflow_type.name)
+    def start(self, started: pb.WorkflowExecutionStartedEventAttributes, make_context: Callable[["Run"], object]) -> None:
         self.original_id, self.queue = started.original_execution_run_id, started.task_queue.name
         if fields := started.header.fields:
             if TRACE_HEADER in fields:
-                self.header = _Header(fields={TRACE_HEADER: fields[TRACE_HEADER]})
+                self.header = pb.Header(fields={TRACE_HEADER: fields[TRACE_HEADER]})
             # A retry, a cron schedule and a copied start repeat the headers of another run.
-            is_fresh = started.initiator in (0, enum_value("CONTINUE_AS_NEW_INITIATOR_WORKFLOW"))
+            is_fresh = started.initiator in (0, pb.CONTINUE_AS_NEW_INITIATOR_WORKFLOW)
             is_own = is_fresh and (started.continued_execution_run_id or started.parent_initiated_event_id)
             if is_own and KEYS_HEADER in fields:
                 self.original_id = values.take(fields[KEYS_HEADER])
             if is_own and SIGNALS_HEADER in fields:
-                carried = Payloads.FromString(fields[SIGNALS_HEADER].data).payloads
-                for name, payload in zip(json.loads(carried[0].data), carried[1:], strict=True):
-                    self.signals[name].append(Payloads(payloads=[payload]))
-        body = self.function._body(make_context(self), *self.function._parameters.unpack(started.input))
-        self.main = self.create_task(body, context=contextvars.Context())
+                carried = pb.Payloads.FromString(fields[SIGNALS_HEADER].data).payloads
+                for number, (name, payload) in enumerate(zip(json.loads(carried[0].data), carried[1:], strict=True), 1):
+                    self.signals.add(name, Signal(-number, pb.Payloads(payloads=[payload])))
+        function, variables = self.function, contextvars.Context()
+        try:
+            self.result_hint = function._hint_for(self.rules)
+        except UsageError:
+            # Its callers may name the type themselves.
+            if self.rules.is_strict:
+                raise
+        what = f"the input of {function.name}"
+        arguments = variables.run(self.rules.unpack_arguments, function._parameters, started.input, what, self, "input")
+        self.main = self.create_task(function._body(make_context(self), *arguments), context=variables)
 
     def settle(self) -> None:
-        super().settle()
-        # A branch that the function leaves behind within a saga compensates before the run ends.
-        while self.sagas and self.main.done() and not self.updates.are_working():
-            if not [task for task in self.sagas.values() if not task.is_unwanted and task.cancel()]:
-                break
+        self.was_woken_from_outside = False
+        hooks = sys.get_asyncgen_hooks()
+        # Histories of format 1 lack the steps of a generator's cleanup.
+        if self.rules.format > 1:
+            sys.set_asyncgen_hooks(self.generators.begin, self.generators.finalize)
+        try:
             super().settle()
+            while (self.sagas or self.generators.begun) and self.main.done() and self.begin_cleanup():
+                super().settle()
+        finally:
+            sys.set_asyncgen_hooks(*hooks)
 
-    def open_saga(self) -> "Saga | None":
-        """The innermost one around the calling code that has not ended."""
-        return next((cast("Saga", scope) for scope in reversed(scopes.get()) if scope in self.sagas), None)
+    def begin_cleanup(self) -> bool:
+        """A branch that the function leaves behind within a saga compensates before the run ends."""
+        if self.updates.are_working():
+            return False
+        cancelled = [task for task in self.sagas.values() if not task.is_unwanted and task.cancel()]
+        return bool(cancelled) or self.generators.close_abandoned()
 
-    def next_id(self, name: str) -> str:
-        """For operations other than steps. Their ids have no `#`, so they clash with none."""
-        count = self.counts[name] = self.counts.get(name, 0) + 1
-        return f"{name}-{count}"
+    def refuse_wakeup(self) -> None:
+        if not (self.mistake or self.is_evicted):
+            super().refuse_wakeup()
+            if self.report_wakeup:
+                self.report_wakeup(self)
 
-    def key(self, name: str) -> str:
-        return str(uuid.uuid5(uuid.UUID(self.original_id), name))
-
-    def header_for(self, name: str) -> Message:
+    def header_for(self, name: str, needs_format_2: bool) -> pb.Header:
         """For a child or the next run. If a reset or a restore starts that again under this name, it has the same keys."""
-        header = _Header(fields=self.header.fields if self.header else {})
+        header = pb.Header(fields=self.header.fields if self.header else {})
         values.put(self.key(name), header.fields[KEYS_HEADER])
+        if needs_format_2:
+            values.put(None, header.fields[FORMAT_HEADER])
         return header
-
-    def drop(self, operation: Operation) -> None:
-        self.open.pop(operation.id, None)
-        self.unsent.pop(operation.id, None)
-        self.unwanted.pop(operation.id, None)
 
     def time(self) -> float:
         now = max(self.latest_time, float(self.event.event_time.seconds + self.event.event_time.nanos / 1e9))
@@ -147,11 +132,19 @@ class Run(RunLoop):
     def call_later(
         self, delay: float, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None
     ) -> Timer:
+        """Timers are counted by their purposes, so that changed code cannot take that of a sleep for a timeout."""
         self.check_access()
-        timer = Timer(self, self.next_id("sleep"))
+        if self.rules.format == 1 or internals.ends_sleep(callback):
+            purpose = title = "sleep"
+        elif self.timed_signal is None:
+            purpose = title = "timeout"
+        else:
+            purpose, title = f"receive {self.timed_signal}", f"signal '{self.timed_signal}'"
+        timer = Timer(self, purpose, delay)
         timer.due, timer.callback = self.time() + delay, functools.partial(callback, *args)
         timer.context = context or contextvars.copy_context()
-        timer.command = command("start_timer", timer_id=timer.id, start_to_fire_timeout=duration(max(round(delay, 3), 0.001)))
+        if self.rules.format > 1:
+            timer.summary = title + internals.calling_line()
         return timer
 
     def call_at(
@@ -159,41 +152,50 @@ class Run(RunLoop):
     ) -> Timer:
         return self.call_later(when - self.time(), callback, *args, context=context)
 
-    def answer(self, query: Message) -> Message:
-        if not (handler := self.queries.get(query.query_type)):
-            raise UsageError(f"the function has no query '{query.query_type}' now, but {sorted(self.queries)}")
-        result = values.pack(self.inspect(handler, *values.Parameters(handler).unpack(query.query_args)))
+    def answer(self, query: pb.WorkflowQuery) -> pb.Payloads:
+        if (name := query.query_type) not in self.queries:
+            raise UsageError(f"the function has no query '{name}' now, but {sorted(self.queries)}")
+        handler, variables = self.queries[name]
+        arguments = self.rules.unpack_arguments(values.Parameters(handler), query.query_args, f"the input of the query {name}")
+        result = self.rules.pack_all([self.inspect(variables, handler, *arguments)], f"the answer to the query {name}")
         self.host.check_payload(result, "the answer")
         return result
 
-    def closing_command(self) -> Message | None:
-        """None while the function or a saga runs, or an update waits for its work. Raises the function's bug."""
+    def is_over(self) -> bool:
+        """False while the function or a saga runs, or an update or the cleanup of a generator waits for its work."""
+        return super().is_over() and not (self.sagas or self.updates.are_working() or self.generators.closers and self.open)
+
+    def closing_command(self) -> pb.Command | None:
+        """None until the run is over. Raises the function's bug."""
         if not self.main.done():
             return None
         try:
-            self.host.check_payload(result := values.pack(self.main.result()), "the result")
+            result = self.rules.pack(self.main.result(), self.result_hint, f"the result of {self.function.name}")
+            self.host.check_payload(result, "the result")
             closing = command("complete_workflow_execution", result=result)
         except asyncio.CancelledError as error:
             if not self.is_cancel_requested:
                 raise UsageError("the function has awaited a task that it had cancelled: catch that CancelledError") from error
             closing = command("cancel_workflow_execution")
         except ContinueAsNew as again:
-            closing = self.continuation(again.args[0])
+            closing = self.continuation(*again.args)
         except BaseException as error:
             if isinstance(error, RuntimeError) and "a different" in str(error) and "loop" in str(error):
                 raise UsageError(IO_REMEDY).with_traceback(error.__traceback__) from error
             if not (failed := business_failure(error)):
                 raise
-            closing = command("fail_workflow_execution", failure=failure_of(failed))
-        return None if self.sagas or self.updates.are_working() else closing
+            closing = command("fail_workflow_execution", failure=failure_of(failed, self.rules))
+        return closing if self.is_over() else None
 
-    def continuation(self, arguments: Message) -> Message:
+    def continuation(self, arguments: pb.Payloads, digest: str) -> pb.Command:
         # A request to cancel does not pass to the next run.
         if self.is_cancel_requested:
             return command("cancel_workflow_execution")
         step_count = sum(use.number for use in self.step_ids.last.values())
-        header = self.header_for(f"next {step_count} {digest(arguments)}")
-        if unread := [(name, packed) for name, queue in self.signals.items() for packed in queue]:
+        unread = self.signals.unread()
+        needs_format_2 = self.function._app._is_strict or has_notes(arguments) or any(has_notes(one) for _, one in unread)
+        header = self.header_for(f"next {step_count} {digest}", needs_format_2)
+        if unread:
             carried = values.pack([name for name, _ in unread])
             carried.payloads.extend((packed if packed.payloads else values.pack(None)).payloads[0] for _, packed in unread)
             self.host.check_payload(carried, "the list of unread signals")
@@ -201,30 +203,9 @@ class Run(RunLoop):
         attributes = {"indexed_fields": self.attributes} if self.attributes else None
         return command("continue_as_new_workflow_execution", input=arguments, header=header, search_attributes=attributes)
 
-    @functools.cached_property
-    def attributes(self) -> dict[str, Message]:
-        """The search attributes that the next run inherits."""
-        return {}
-
-    def take_room(self, byte_count: int, history_byte_count_max: int) -> bool:
-        """Sets room aside for a result, unless that would overrun the history."""
-        if self.byte_count + byte_count > 0.95 * history_byte_count_max:
-            return False
-        self.byte_count += byte_count
-        return True
-
-    def hold(self) -> None:
-        """Delays an eviction until `release`, because its `finally` blocks could change what an attempt reads."""
-        self.hold_count += 1
-
-    def release(self) -> None:
-        self.hold_count -= 1
-        if self.is_eviction_due and not self.hold_count:
-            asyncio.get_running_loop().call_soon(self.evict)
-
     def evict(self) -> None:
         self.is_eviction_due = bool(self.hold_count)
-        if self.is_eviction_due:
+        if self.is_eviction_due or self.is_evicted:
             return
         super().evict()
         # Without these cycles, most of the run is freed before the garbage collector looks.
@@ -232,4 +213,4 @@ class Run(RunLoop):
         self.open.clear()
         self.recorded.clear()
         if not self.tasks and hasattr(self, "main"):
-            del self.main, self.updates
+            del self.main, self.updates, self.generators

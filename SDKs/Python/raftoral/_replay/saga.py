@@ -1,49 +1,23 @@
 """Compensations that run when a block fails or is cancelled."""
 
 import asyncio
-import contextvars
-import dataclasses
 import inspect
 from collections.abc import Callable
 from typing import Any, ParamSpec, Unpack
 
 from .._errors import Failed, business_failure
-from .._wire.values import step_result, unwrapped
-from .calls import CallOptions, checked, step_id, step_name
+from .internals import running_loop
 from .loop import current_task, scopes
-from .operations import Step, StepOptions
+from .operations import Compensation, Step, StepOptions
+from .options import CallOptions, checked, step_id, step_name
 from .run import Run
 
 P = ParamSpec("P")
 
 
-@dataclasses.dataclass(eq=False)
-class Compensation:
-    name: str
-    id: str
-    has_key: bool
-    call: tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]
-    options: StepOptions
-    serial: int
-    undone: Step | None = None
-    is_unclear: bool = False
-    # A timeout or a cancellation has come between the undo and its step.
-    is_interrupted: bool = False
-    # The step that has it as its option `undo`, and the type of that step's result.
-    binding: tuple[Step, Any] | None = None
-    variables: contextvars.Context = dataclasses.field(default_factory=contextvars.copy_context)
-
-    def reads(self, member: str) -> bool:
-        return {"attempt", member} <= set(getattr(getattr(unwrapped(self.call[0]), "__code__", None), "co_names", ()))
-
-    def lose_step(self, run: Run) -> None:
-        """If the body visibly needs the key, the run stops before the step has acted."""
-        self.is_unclear = True
-        if self.reads("undone_key"):
-            run.refuse(self.complaint())
-
-    def complaint(self) -> str:
-        return f"it is not known which step {self.id} undoes: put one undo directly before each ctx.step"
+def open_saga(run: Run) -> "Saga | None":
+    """The innermost one around the calling code that has not ended."""
+    return next((scope for scope in reversed(scopes.get()) if isinstance(scope, Saga) and scope in run.sagas), None)
 
 
 def _takes_result(body: Callable[..., object]) -> bool:
@@ -79,8 +53,6 @@ class Undo:
         compensation = Compensation(
             name, *step_id(run, f"undo {name}", self._name is not None), (body, args, kwargs), self._options, next(run.serials)
         )
-        if not compensation.has_key and compensation.reads("key"):
-            run.refuse(f"{compensation.id} would have no safe key: name each undo in a branch, with undo.options(name=...)")
         self._saga.compensations.append(compensation)
         current_task().undos.append(compensation)
 
@@ -89,18 +61,17 @@ class Saga:
     def __init__(self, run: Run) -> None:
         self.run = run
         self.compensations: list[Compensation] = []
-        self.was_cancelled = False
+        # The arguments of a cancellation that waits for the compensations.
+        self.cancellation: tuple[object, ...] | None = None
 
-    def bind(self, step: Step, body: Callable[[Any], object], hint: Any, is_name_chosen: bool) -> None:
+    def bind(self, step: Step, body: Callable[[Any], object], is_name_chosen: bool) -> None:
         """Registers the option `undo` of a step. A single attempt or a fallback of the step does not suit its compensation."""
         run, name = self.run, f"undo {step.name}"
         choice = run.function._app._on_max_attempts or "pause"
         options = step.options._replace(attempts=StepOptions().attempts, on_max_attempts=choice)
         step.options, step.is_bound = step.options._replace(on_max_attempts=step.options.on_max_attempts or choice), True
         compensation = Compensation(name, *step_id(run, name, is_name_chosen), (body, (), {}), options, next(run.serials))
-        compensation.undone, compensation.binding = step, (step, hint)
-        if not compensation.has_key and compensation.reads("key") or not step.has_key and compensation.reads("undone_key"):
-            run.refuse(f"{compensation.id} would have no safe key: name each step in a branch, with ctx.options(name=...)")
+        compensation.undone, compensation.is_bound = step, True
         if not _takes_result(body):
             run.refuse(
                 f"the option undo of {step.id} must be a function of the step's result: write undo=refund, "
@@ -116,7 +87,7 @@ class Saga:
         return Undo(self, StepOptions())
 
     async def __aexit__(self, _: object, error: BaseException | None, __: object) -> None:
-        if self.run.is_evicted or isinstance(error, GeneratorExit):
+        if self.run.is_evicted or isinstance(error, GeneratorExit) and running_loop() is not self.run:
             return
         scopes.set(self.outer)
         current_task().undos = [one for one in current_task().undos if one not in self.compensations]
@@ -126,10 +97,12 @@ class Saga:
                 if self.outer and isinstance(enclosing := self.outer[-1], Saga):
                     enclosing.compensations += self.compensations
                     # This block may be in a task that has outlived the enclosing one.
-                    if enclosing not in self.run.sagas and (further := self.run.open_saga()):
-                        further.compensations += [one for one in self.compensations if one.binding]
+                    if enclosing not in self.run.sagas and (further := open_saga(self.run)):
+                        further.compensations += [one for one in self.compensations if one.is_bound]
             elif isinstance(error, asyncio.CancelledError) or business_failure(error):
                 await self.compensate(error)
+            elif self.compensations and isinstance(error, GeneratorExit):
+                self.run.refuse("a generator was closed within its saga: put the saga around the loop that reads the generator")
             elif self.compensations and isinstance(error, Exception):
                 # Code that caught it would continue with the effects of half a block.
                 error.add_note("It has left a saga, so the run waits even if it is caught. To compensate, raise Failed.")
@@ -146,12 +119,11 @@ class Saga:
             await self.outlast(branches)
         failures = []
         for compensation in sorted(self.compensations, key=lambda one: -one.serial):
-            if compensation.binding:
-                undone, hint = compensation.binding
+            if compensation.is_bound and (undone := compensation.undone):
                 # A step that was never scheduled cannot have acted.
                 if not undone.event_id:
                     continue
-                result = None if undone.stored_result is None else step_result(undone.id, undone.stored_result, hint)
+                result = None if undone.stored_result is None else undone.read(undone.stored_result)
                 compensation.call = compensation.call[0], (result,), {}
             step = Step(self.run, compensation.id, compensation.name)
             step.call, step.options = compensation.call, compensation.options
@@ -166,15 +138,17 @@ class Saga:
             )
             # A repair retries the cause, so that must not be the step which has failed the block.
             raise Failed(message, type="CompensationFailed") from failures[0]
-        if self.was_cancelled and not isinstance(error, asyncio.CancelledError):
-            raise asyncio.CancelledError from error
+        if self.cancellation is not None and not isinstance(error, asyncio.CancelledError):
+            raise asyncio.CancelledError(*self.cancellation) from error
 
     async def outlast(self, futures: list[Any]) -> None:
         """A cancellation waits until all compensations have run."""
         while not all(future.done() for future in futures):
             try:
                 await asyncio.wait(futures)
-            except asyncio.CancelledError:
+            except asyncio.CancelledError as error:
                 if self.run.is_evicted:
                     raise
-                self.was_cancelled = True
+                # A scope of anyio knows its own by the message, and must not swallow that of the run.
+                if self.cancellation != ():
+                    self.cancellation = error.args

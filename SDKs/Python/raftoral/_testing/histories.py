@@ -11,13 +11,15 @@ from google.protobuf import json_format
 
 from .._app import App, Function
 from .._errors import UsageError
-from .._replay.events import feed, mismatch
+from .._replay import internals
+from .._replay.events import mismatch
+from .._replay.history import OWN_ENDS, feed
 from .._replay.run import Run
+from .._replay.waits import check_waits
+from .._wire import schema as pb
 from .._wire.codec import Codec, convert
-from .._wire.messages import Message, message_type, pool
+from .._wire.pool import pool
 from .._wire.settings import read_text
-
-_OWN_ENDS = ("completed", "failed", "canceled", "continued_as_new")
 
 
 class _Host:
@@ -30,11 +32,11 @@ class _Host:
     def function(self, name: str) -> Function[..., Any]:
         return self.app._function(name)
 
-    def check_payload(self, message: Message, what: str) -> None:
+    def check_payload(self, message: pb.Payloads, what: str) -> None:
         """The limits of the namespace are not known."""
 
 
-def _check(app: App, history: Message, codec: Codec | None) -> None:
+def _check(app: App, history: pb.History, codec: Codec | None) -> None:
     if codec:
         asyncio.run(convert(history, codec.decode))
     events = list(history.events)
@@ -42,10 +44,10 @@ def _check(app: App, history: Message, codec: Codec | None) -> None:
     run.is_copy = True
     try:
         feed(run, events)
-        if not run.closing_command() and any(
-            events[-1].HasField(f"workflow_execution_{end}_event_attributes") for end in _OWN_ENDS
-        ):
-            raise mismatch(run, len(events), "the end")
+        if not run.closing_command():
+            if events[-1].event_type in OWN_ENDS:
+                raise mismatch(run, len(events), "the end")
+            check_waits(run)
     except Exception as error:
         error.add_note(f"In the run {run.workflow_id!r}.")
         raise
@@ -54,13 +56,14 @@ def _check(app: App, history: Message, codec: Codec | None) -> None:
 
 
 def replay_file(app: App, path: Path, codec: Codec | None) -> int:
+    internals.check()
     count = 0
     # The caller may be a task, within which no run can execute.
     with ThreadPoolExecutor(1) as thread:
         for number, line in enumerate(read_text(path).split("\n"), 1):
             try:
                 fields = json.loads(line.strip() or "{}").get("history", {})
-                history = json_format.ParseDict(fields, message_type("history.v1.History")(), True, pool)
+                history = json_format.ParseDict(fields, pb.History(), True, pool)
             except (ValueError, AttributeError, json_format.ParseError) as error:
                 raise UsageError(f"{path}, line {number}: {error}. Give a file of 'raftoral export --format lines'") from None
             if history.events and history.events[0].workflow_execution_started_event_attributes.task_queue.name == app.queue:

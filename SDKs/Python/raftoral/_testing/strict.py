@@ -1,6 +1,7 @@
 """A client that skips time, and a worker that finds the mistakes which production would hide."""
 
 import asyncio
+import copy
 import functools
 import sys
 import traceback
@@ -10,17 +11,19 @@ from typing import Any
 from .._app import App
 from .._client.client import Client
 from .._errors import UsageError
+from .._replay.internals import frame_at, running_loop
 from .._replay.loop import IO_REMEDY, RunLoop
 from .._replay.run import Run
+from .._wire import schema as pb
 from .._wire import values
-from .._wire.messages import Duration, Message, Method, duration
+from .._wire.messages import Duration, duration
+from .._wire.pool import Method, Request, Response
 from .._wire.settings import Settings
 from .._worker.attempt import Attempt
 from .._worker.worker import ServeOptions, Worker
 
-_SERVICE = "temporal.api.testservice.v1.TestService"
-_LOCK, _UNLOCK, _SLEEP = (Method(name, _SERVICE) for name in ("LockTimeSkipping", "UnlockTimeSkipping", "Sleep"))
-_SLEEP.path = f"/{_SERVICE}/UnlockTimeSkippingWithSleep"
+_SKIP = copy.copy(pb.Sleep)
+_SKIP.path = pb.Sleep.path.replace("/Sleep", "/UnlockTimeSkippingWithSleep")
 _IO_EVENTS = {
     "socket.connect",
     "socket.getaddrinfo",
@@ -50,8 +53,8 @@ def _watch_io() -> None:
     """An audit hook slows the whole process down and cannot be removed, so only tests have it."""
 
     def hook(event: str, _: object) -> None:
-        if event in _IO_EVENTS and isinstance(loop := asyncio._get_running_loop(), RunLoop):
-            callers = (frame.f_globals.get("__name__", "") for frame, _ in traceback.walk_stack(sys._getframe()))
+        if event in _IO_EVENTS and isinstance(loop := running_loop(), RunLoop):
+            callers = (frame.f_globals.get("__name__", "") for frame, _ in traceback.walk_stack(frame_at()))
             if not any(name.startswith(_EXCUSED_MODULES) for name in callers):
                 loop.refuse(IO_REMEDY)
 
@@ -63,10 +66,11 @@ class StrictClient(Client):
         super().__init__(settings)
         self.mistake, self.waiting_count, self.clock = mistake, 0, asyncio.Lock()
 
-    async def guarded(self, work: Awaitable[Message]) -> Message:
+    async def guarded(self, work: Awaitable[Response]) -> Response:
         task = asyncio.ensure_future(work)
+        racers: list[asyncio.Future[Any]] = [task, self.mistake]
         try:
-            await asyncio.wait([task, self.mistake], return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait(racers, return_when=asyncio.FIRST_COMPLETED)
             if self.mistake.done():
                 vars(self.mistake.result())["_was_raised"] = True
                 raise self.mistake.result()
@@ -77,10 +81,12 @@ class StrictClient(Client):
     async def count_waiter(self, change: int) -> None:
         async with self.clock:
             self.waiting_count += change
-            if how := {(1, 1): _UNLOCK, (0, -1): _LOCK}.get((self.waiting_count, change)):
-                await self.channel.exchange(how, how.request(), patience=0)
+            if not self.waiting_count:
+                await self.channel.exchange(pb.LockTimeSkipping, pb.LockTimeSkippingRequest(), patience=0)
+            elif self.waiting_count == change:
+                await self.channel.exchange(pb.UnlockTimeSkipping, pb.UnlockTimeSkippingRequest(), patience=0)
 
-    async def hold(self, method: Any, request: Any, execution: Any) -> Message:
+    async def hold(self, method: Method[Request, Response], request: Request, execution: pb.WorkflowExecution) -> Response:
         self.check_caller()
         # Only the wait for a result skips time. A test that reads a stream may be about to answer it.
         if not getattr(request, "history_event_filter_type", 0):
@@ -92,7 +98,7 @@ class StrictClient(Client):
             await self.count_waiter(-1)
 
     async def skip(self, span: Duration) -> None:
-        await self.guarded(self.channel.exchange(_SLEEP, _SLEEP.request(duration=duration(span)), 3_600, 0))
+        await self.guarded(self.channel.exchange(_SKIP, pb.SleepRequest(duration=duration(span)), 3_600, 0))
 
 
 def _fingerprint(value: Any) -> str:

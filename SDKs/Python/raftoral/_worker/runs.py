@@ -1,22 +1,28 @@
 """Finds the run for a workflow task, a query or an attempt: in the cache, or by a replay."""
 
 import asyncio
+import uuid
+import weakref
 from collections.abc import Callable, Coroutine
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._errors import UsageError
-from .._replay.events import feed
+from .._replay import internals
+from .._replay.events import WAKE_SIGNAL
+from .._replay.history import feed
 from .._replay.operations import Step
+from .._replay.room import Room
 from .._replay.run import Run
-from .._wire.messages import Message, duration, enum_value
+from .._wire import schema as pb
+from .._wire.messages import duration
 from .cache import Cache, Entry
-from .turn import COMPLETE, Turn, query_result
+from .owners import RunWorker
+from .workflow_task import Completion, WorkflowTask, query_result
 
-if TYPE_CHECKING:
-    from .worker import Worker
-
+# The wake-ups from outside that a run's history records. Each causes a replay, which may cause the next one.
+WAKEUP_COUNT_MAX = 3
 # Workflow tasks that a worker has at a time.
-TURN_COUNT_MAX = 500
+TASK_COUNT_MAX = 500
 # A caller in this process asks the cluster for a result once its run has been quiet for this long.
 SHORTCUT_SECONDS = 0.2
 
@@ -25,22 +31,41 @@ Replayed = Callable[[Run, BaseException | None], None]
 
 
 class Runs:
-    def __init__(self, worker: "Worker", cached_count: int) -> None:
+    def __init__(self, worker: RunWorker, cached_count: int) -> None:
+        internals.check()
         self.worker, self.cache = worker, Cache(cached_count)
-        self.turns: dict[str, Turn] = {}
-        self.tasks = self.turns
+        self.tasks: dict[str, WorkflowTask] = {}
+        self.rooms: weakref.WeakValueDictionary[str, Room] = weakref.WeakValueDictionary()
         # Those who wait for the next replay of a run, while one is under way.
         self.replays: dict[tuple[str, str], list[Replayed]] = {}
-        self.shortcuts: dict[str, tuple[asyncio.Future[Message], float]] = {}
-        pinned = {"versioning_behavior": enum_value("VERSIONING_BEHAVIOR_PINNED")} if worker.version else {}
-        self.plain_fields: bytes = COMPLETE.request(**worker.sender, **worker.version, **pinned).SerializeToString()
+        self.shortcuts: dict[str, tuple[asyncio.Future[pb.Payloads | None], float]] = {}
+        pinned: dict[str, Any] = {"versioning_behavior": pb.VERSIONING_BEHAVIOR_PINNED} if worker.version else {}
+        self.plain_fields: bytes = Completion(**worker.sender, **worker.version, **pinned).SerializeToString()
         sticky = {"worker_task_queue": worker.sticky_queue, "schedule_to_start_timeout": duration(1)}
         self.sticky_fields: bytes = (
-            self.plain_fields + COMPLETE.request(sticky_attributes=sticky, return_new_workflow_task=True).SerializeToString()
+            self.plain_fields + Completion(sticky_attributes=sticky, return_new_workflow_task=True).SerializeToString()
         )
 
     def free_count(self) -> int:
-        return TURN_COUNT_MAX - len(self.turns) - len(self.replays)
+        return TASK_COUNT_MAX - len(self.tasks) - len(self.replays)
+
+    def new_run(self, execution: pb.WorkflowExecution) -> Run:
+        run = Run(self.worker, execution.workflow_id)
+        run_id = execution.run_id
+        run.room = self.rooms.setdefault(run_id, run.room)
+        run.report_wakeup = lambda woken: self.worker.loop.call_soon_threadsafe(self.report_wakeup, run_id, woken)
+        return run
+
+    def report_wakeup(self, run_id: str, run: Run) -> None:
+        """Only a workflow task can fail, so a signal asks for one."""
+        assert run.mistake
+        self.worker.report(run.workflow_id, run.mistake)
+        if run.rules.format > 1 and run.wakeup_count < WAKEUP_COUNT_MAX:
+            request = pb.SignalWorkflowExecutionRequest(
+                workflow_execution={"workflow_id": run.workflow_id, "run_id": run_id}, signal_name=WAKE_SIGNAL,
+                identity=self.worker.client.identity, request_id=str(uuid.uuid4()),
+            )  # fmt: skip
+            self.after(self.worker.client.call(pb.SignalWorkflowExecution, request), lambda *_: None)
 
     def after(self, work: Coroutine[Any, Any, Any], then: Callable[[Any, BaseException | None], None]) -> None:
         """Continues in a plain callback, where the code of a run can execute."""
@@ -49,16 +74,16 @@ class Runs:
             if not task.cancelled():
                 then(None if task.exception() else task.result(), task.exception())
 
-        self.worker.channel.spawn(work).add_done_callback(ended)
+        self.worker.channel.spawn(work).add_done_callback(ended, context=self.worker.channel.context.copy())
 
-    def take_start(self, task: Message, sent: float) -> asyncio.Future[Message]:
+    def take_start(self, task: pb.PollWorkflowTaskQueueResponse, sent: float) -> asyncio.Future[pb.Payloads | None]:
         future = self.worker.loop.create_future()
         self.release(task.workflow_execution.run_id, None)
         self.shortcuts[task.workflow_execution.run_id] = future, sent
-        self.worker.loop.call_soon(self.take, task, sent)
+        self.worker.loop.call_soon(self.take, task, sent, context=self.worker.channel.context.copy())
         return future
 
-    def release(self, run_id: str, result: Message) -> None:
+    def release(self, run_id: str, result: pb.Payloads | None) -> None:
         if (shortcut := self.shortcuts.pop(run_id, None)) and not shortcut[0].done():
             shortcut[0].set_result(result)
 
@@ -66,7 +91,7 @@ class Runs:
         for run_id in [run_id for run_id, (_, seen) in self.shortcuts.items() if now - seen > SHORTCUT_SECONDS]:
             self.release(run_id, None)
 
-    def take(self, task: Message, sent: float) -> None:
+    def take(self, task: pb.PollWorkflowTaskQueueResponse, sent: float) -> None:
         """`sent` is no later than the beginning of the task's lease."""
         run_id, now = task.workflow_execution.run_id, self.worker.loop.time()
         if task.HasField("query"):
@@ -75,12 +100,16 @@ class Runs:
             return None
         if shortcut := self.shortcuts.get(run_id):
             self.shortcuts[run_id] = shortcut[0], now
-        if turn := self.turns.get(run_id):
+        if current := self.tasks.get(run_id):
             # The next task can overtake the answer to a completion.
-            turn.next = task, sent
+            current.next = task, sent
         else:
-            self.turns[run_id] = turn = Turn(self, task, run_id)
-            turn.begin()
+            self.tasks[run_id] = current = WorkflowTask(self, task, run_id)
+            current.begin()
+
+    def end_task(self, run_id: str) -> None:
+        if following := self.tasks.pop(run_id).next:
+            self.take(*following)
 
     def close(self) -> None:
         for run_id in list(self.shortcuts):
@@ -89,7 +118,7 @@ class Runs:
         for key in list(self.cache.entries):
             self.cache.evict(key)
 
-    async def history(self, execution: Message, token: bytes = b"") -> list[Message]:
+    async def history(self, execution: pb.WorkflowExecution, token: bytes = b"") -> list[pb.HistoryEvent]:
         return [event async for page in self.worker.client.pages(execution, token) for event in page.events]
 
     def replay(self, workflow_id: str, run_id: str, then: Replayed) -> None:
@@ -100,34 +129,45 @@ class Runs:
             waiting.append(then)
 
     def begin_replay(self, workflow_id: str, run_id: str, callers: list[Replayed]) -> None:
-        def loaded(events: list[Message], error: BaseException | None) -> None:
+        def loaded(events: list[pb.HistoryEvent], error: BaseException | None) -> None:
             copy = Run(self.worker, workflow_id)
             copy.is_copy = True
             try:
                 if not error:
                     feed(copy, events)
-            except Exception as mistake:  # noqa: BLE001
+                    copy.room.learn(sum(event.ByteSize() for event in events), is_exact=True)
+            except KeyboardInterrupt:
+                raise
+            except BaseException as mistake:  # noqa: BLE001
                 error = mistake
             for caller in callers:
                 caller(copy, error)
             if error or not any(isinstance(one, Step) for one in copy.recorded.values()):
                 copy.evict()
             else:
-                self.cache.put(f"copy {workflow_id}", Entry(copy, sum(event.ByteSize() for event in events)))
+                self.cache.put(f"copy {workflow_id}", Entry(copy, copy.room.byte_count))
             if later := self.replays.pop((workflow_id, run_id)):
                 self.begin_replay(workflow_id, run_id, later)
 
         self.replays[workflow_id, run_id] = []
-        self.after(self.history({"workflow_id": workflow_id, "run_id": run_id}), loaded)
+        self.after(self.history(pb.WorkflowExecution(workflow_id=workflow_id, run_id=run_id)), loaded)
 
-    def find_step(self, task: Message, then: Callable[[Step | BaseException], None]) -> None:
+    def find_step(self, task: pb.PollActivityTaskQueueResponse, then: Callable[[Step | BaseException], None]) -> None:
         """A retry may reach any worker. One that lacks the step's closure gets it by a replay."""
 
         def search(run: Run) -> Step | None:
             step = run.open.get(task.activity_id)
-            return step if isinstance(step, Step) and [step.ticket] == [one.data for one in task.input.payloads] else None
+            if not isinstance(step, Step) or [step.ticket] != [one.data for one in task.input.payloads]:
+                return None
+            room = self.rooms.setdefault(run_id, run.room)
+            room.learn(run.room.byte_count, is_exact=False)
+            run.room = room
+            return step.prepare(task)
 
         def replayed(run: Run, error: BaseException | None) -> None:
+            # The closure of code that does not fit may hold another value than the run has seen.
+            if error and run.rules.format > 1:
+                return then(error)
             then(
                 search(run)
                 or error
@@ -135,22 +175,21 @@ class Runs:
             )
 
         workflow_id, run_id = task.workflow_execution.workflow_id, task.workflow_execution.run_id
-        turn = self.turns.get(run_id)
-        for entry in turn.entry if turn else self.cache.entries.get(run_id), self.cache.entries.get(f"copy {workflow_id}"):
+        current = self.tasks.get(run_id)
+        for entry in current.entry if current else self.cache.entries.get(run_id), self.cache.entries.get(f"copy {workflow_id}"):
             if entry and (step := search(entry.run)):
                 return then(step)
         # After a repair the task names the former run, but its step is open in the current one.
         self.replay(workflow_id, "", replayed)
 
-    def take_query(self, task: Message) -> None:
-        async def send(result: dict[str, Any]) -> None:
-            fields = {"query_result": result.get("answer"), "error_message": result.get("error_message")}
-            await self.worker.client.ask(
-                "RespondQueryTaskCompleted", task_token=task.task_token, completed_type=result["result_type"], **fields
-            )
-
+    def take_query(self, task: pb.PollWorkflowTaskQueueResponse) -> None:
         def answer(run: Run, error: BaseException | None) -> None:
-            self.after(send(query_result(run, task.query, error)), lambda *_: None)
+            result = query_result(run, task.query, error)
+            request = pb.RespondQueryTaskCompletedRequest(
+                task_token=task.task_token, completed_type=result.result_type, error_message=result.error_message,
+                query_result=result.answer if result.HasField("answer") else None,
+            )  # fmt: skip
+            self.after(self.worker.client.call(pb.RespondQueryTaskCompleted, request), lambda *_: None)
 
         def decoded(_: object, error: BaseException | None) -> None:
             entry, events = self.cache.entries.get(task.workflow_execution.run_id), task.history.events

@@ -1,10 +1,10 @@
 """Names the code that blocks the event loop. It has a thread of its own."""
 
-import sys
 import threading
 import traceback
 
 from .._errors import log
+from .._replay.internals import frames_of_threads
 
 _LOOK_SECONDS = 0.25
 
@@ -26,7 +26,7 @@ class Watchdog:
         count_max = max(4, round(self.lease / 5 / _LOOK_SECONDS))
         while not self.is_stopped.wait(_LOOK_SECONDS):
             self.look_count += 1
-            if self.look_count == count_max and (frame := sys._current_frames().get(self.thread_id)):
+            if self.look_count == count_max and (frame := frames_of_threads().get(self.thread_id)):
                 log.warning(
                     "the event loop has been blocked for %g s, and running steps lose their leases after %g s. "
                     "Move blocking code into a step that is a plain def, which runs in a thread. The loop is at:\n%s",

@@ -1,19 +1,18 @@
 """One workflow task: its events go to the run, and the commands that the history lacks go back."""
 
-from typing import TYPE_CHECKING, Any
-
 from .._errors import CallError, Mismatch, UsageError
-from .._replay.events import FORMAT, feed
-from .._replay.operations import Activity, Operation, Step
+from .._replay.formats import flags_of
+from .._replay.history import feed, seen_marker
+from .._replay.operations import Activity, Step
 from .._replay.run import Run
+from .._replay.state import Operation
+from .._replay.waits import STACK_QUERY, check_waits, stack_trace, wait_marker
+from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import payloads_of
 from .._wire.failures import new_failure
-from .._wire.messages import Message, enum_value, method
 from .cache import Entry
-
-if TYPE_CHECKING:
-    from .runs import Runs
+from .owners import TaskOwner
 
 # The steps, children and sent signals that a run has open. Further ones wait in the worker.
 OPEN_WORK_COUNT_MAX = 1_000
@@ -21,32 +20,33 @@ OPEN_WORK_COUNT_MAX = 1_000
 INPUT_BYTE_COUNT_MAX = 1 << 20
 # A run stops at this part of its history's limits, because the server would terminate it at the end.
 HISTORY_SHARE_MAX = 0.95
-COMPLETE = method("RespondWorkflowTaskCompleted")
 _EVENTS_OF_STEP = 6
+_REFUSALS = "PERMISSION_DENIED", "OUT_OF_RANGE"
+Completion = pb.RespondWorkflowTaskCompletedRequest
 
 
-def query_result(run: Run, query: Message, error: BaseException | None = None) -> dict[str, Any]:
-    try:
-        if not error:
-            return {"result_type": enum_value("QUERY_RESULT_TYPE_ANSWERED"), "answer": run.answer(query)}
-    except Exception as raised:  # noqa: BLE001
-        error = raised
-    return {
-        "result_type": enum_value("QUERY_RESULT_TYPE_FAILED"),
-        "error_message": f"{type(error).__name__}: {new_failure(error).message}",
-    }
+def query_result(run: Run, query: pb.WorkflowQuery, error: BaseException | None = None) -> pb.WorkflowQueryResult:
+    if not error:
+        try:
+            asks_for_stack = query.query_type == STACK_QUERY and STACK_QUERY not in run.queries
+            answer = values.pack(stack_trace(run)) if asks_for_stack else run.answer(query)
+            return pb.WorkflowQueryResult(result_type=pb.QUERY_RESULT_TYPE_ANSWERED, answer=answer)
+        except Exception as raised:  # noqa: BLE001
+            error = raised
+    message = f"{type(error).__name__}: {new_failure(error).message}"
+    return pb.WorkflowQueryResult(result_type=pb.QUERY_RESULT_TYPE_FAILED, error_message=message)
 
 
-class Turn:
-    next: tuple[Message, float] | None = None
-    closing: Message = None
+class WorkflowTask:
+    next: tuple[pb.PollWorkflowTaskQueueResponse, float] | None = None
+    closing: pb.Command | None = None
     sent = 0.0
     # A new step that chooses to pause or has the option `undo`, unless the server is known to offer these.
     pausing: Activity | None = None
 
-    def __init__(self, runs: "Runs", task: Message, run_id: str) -> None:
+    def __init__(self, runs: TaskOwner, task: pb.PollWorkflowTaskQueueResponse, run_id: str) -> None:
         self.runs, self.worker, self.task, self.run_id = runs, runs.worker, task, run_id
-        self.events: list[Message] = task.history.events[:]
+        self.events: list[pb.HistoryEvent] = task.history.events[:]
         self.eager: dict[str, Step] = {}
         self.withdrawn: list[Operation] = []
         self.first_id: int = self.events[0].event_id if self.events else 1
@@ -55,7 +55,7 @@ class Turn:
         if entry and not (entry.started_id == task.previous_started_event_id and 1 < self.first_id <= entry.run.read_id + 3):
             entry.run.evict()
             entry = None
-        self.entry = entry or Entry(Run(self.worker, task.workflow_execution.workflow_id))
+        self.entry = entry or Entry(runs.new_run(task.workflow_execution))
 
     def begin(self) -> None:
         if self.task.next_page_token or self.worker.client.settings.codec or self.entry.started_id is None and self.first_id > 1:
@@ -63,7 +63,7 @@ class Turn:
         else:
             self.decide(self.events, None)
 
-    async def load(self) -> list[Message]:
+    async def load(self) -> list[pb.HistoryEvent]:
         task, events = await self.worker.channel.decode(self.task), self.events
         if task.next_page_token:
             events += await self.runs.history(task.workflow_execution, task.next_page_token)
@@ -72,7 +72,7 @@ class Turn:
             events[:0] = (await self.runs.history(task.workflow_execution))[: self.first_id - 1]
         return [event for event in events if event.event_id <= task.started_event_id]
 
-    def decide(self, events: list[Message], error: BaseException | None) -> None:
+    def decide(self, events: list[pb.HistoryEvent], error: BaseException | None) -> None:
         if error:
             return self.fail(error)
         task, run = self.task, self.entry.run
@@ -82,8 +82,9 @@ class Turn:
                 raise RuntimeError("the history has a gap, as it can after a restore; the next attempt reads it again")
             self.entry.byte_count = events[-1].workflow_task_started_event_attributes.history_size_bytes
             feed(run, events)
+            run.room.learn(self.entry.byte_count, is_exact=not any(one.is_work for one in run.recorded.values()))
             completion = self.completion(run)
-        except (KeyboardInterrupt, SystemExit):
+        except KeyboardInterrupt:
             raise
         except BaseException as mistake:  # noqa: BLE001
             return self.fail(mistake)
@@ -92,11 +93,11 @@ class Turn:
         else:
             self.send(completion, None)
 
-    def completion(self, run: Run) -> Message:
-        task, completion = self.task, COMPLETE.request(task_token=self.task.task_token)
-        if not task.previous_started_event_id:
+    def completion(self, run: Run) -> Completion:
+        task, completion = self.task, Completion(task_token=self.task.task_token)
+        if not run.has_recorded_rules:
             completion.sdk_metadata.sdk_name = "raftoral-python"
-            completion.sdk_metadata.lang_used_flags.append(FORMAT)
+            completion.sdk_metadata.lang_used_flags.extend(flags_of(run.rules))
         if task.messages or run.updates.admitted or run.updates.outcomes:
             run.updates.deliver(task.messages, completion)
         if run.notes:
@@ -104,16 +105,20 @@ class Turn:
             run.notes.clear()
         self.closing = run.closing_command()
         if self.closing:
-            completion.commands.append(self.closing)
             self.withdrawn = list(run.open.values())
+            last = [seen_marker(run, 0), self.closing]
         else:
+            check_waits(run)
             self.add_operations(run, completion)
+            last = [seen_marker(run, len(run.unsent)), wait_marker(run)]
+        for command in last:
+            if command:
+                completion.commands.append(command)
         for name in task.queries:
-            result = completion.query_results[name]
-            result.CopyFrom(type(result)(**query_result(run, task.queries[name])))
+            completion.query_results[name].CopyFrom(query_result(run, task.queries[name]))
         return completion
 
-    def add_operations(self, run: Run, completion: Message) -> None:
+    def add_operations(self, run: Run, completion: Completion) -> None:
         commands, steps, byte_count = completion.commands, self.worker.steps, 0
         for operation in list(run.unwanted.values()):
             if withdrawal := operation.withdrawal():
@@ -128,7 +133,7 @@ class Turn:
                 completion.force_create_new_workflow_task = True
                 break
             if not self.has_room(open_count + 1):
-                # The open work usually needs fewer events than are set aside for it.
+                # The open work usually needs less room than is set aside for it.
                 if open_count:
                     break
                 self.refuse_growth()
@@ -137,14 +142,16 @@ class Turn:
                 self.eager[operation.id] = operation
             if not can_pause and isinstance(operation, Activity) and (operation.is_bound or operation.on_max_attempts == "pause"):
                 self.pausing = operation
-            run.unsent.pop(operation.id).write(commands)
+            run.unsent.pop(operation.id).write(completion)
             if not isinstance(operation, Step):
                 byte_count += commands[-1].ByteSize()
 
     def has_room(self, open_count: int) -> bool:
         limits = self.worker.client.limits
         has_events = self.task.started_event_id + _EVENTS_OF_STEP * open_count <= HISTORY_SHARE_MAX * limits.history_events
-        return bool(has_events and self.entry.byte_count <= HISTORY_SHARE_MAX * limits.history_bytes)
+        # The results of the other open work may be as large as the largest so far.
+        byte_count = self.entry.byte_count + (open_count - 1) * self.entry.run.room.largest_byte_count
+        return has_events and byte_count <= HISTORY_SHARE_MAX * limits.history_bytes
 
     def refuse_growth(self) -> None:
         self.worker.channel.spawn(self.worker.client.learn_limits())
@@ -153,32 +160,35 @@ class Turn:
             "that with 'raftoral namespace update --max-history-events' or '--max-history-bytes', and use ctx.continue_as_new"
         )
 
-    async def prepare(self, completion: Message) -> Message:
+    async def prepare(self, completion: Completion) -> Completion:
         if self.pausing:
             await self.worker.client.require_pauses(f"the step {self.pausing.id}", self.worker.lease, self.pausing.is_bound)
         return await self.encode(completion) if self.worker.client.settings.codec else completion
 
-    async def encode(self, completion: Message) -> Message:
+    async def encode(self, completion: Completion) -> Completion:
         # The server would fail the run for a payload that is too large.
         for payload in payloads_of(await self.worker.channel.encode(completion), []):
             values.check_size(payload, "an encoded value", self.worker.client.limits.payload_bytes - 16)
         return completion
 
-    def send(self, completion: Message, error: BaseException | None) -> None:
+    def send(self, completion: Completion, error: BaseException | None) -> None:
         if error:
             return self.fail(error)
         self.sent = self.worker.loop.time()
         # Encoded messages merge when they are joined.
         common = self.runs.sticky_fields if self.runs.cache.count_max and not self.worker.is_stopping else self.runs.plain_fields
-        self.worker.channel.send(COMPLETE, completion.SerializeToString() + common, self.answered, patience=self.worker.lease)
+        self.worker.channel.send(
+            pb.RespondWorkflowTaskCompleted, completion.SerializeToString() + common, self.answered, patience=self.worker.lease
+        )
 
-    def answered(self, error: CallError | None, answer: Message) -> None:
+    def answered(self, error: CallError | None, answer: pb.RespondWorkflowTaskCompletedResponse) -> None:
         if error:
-            if error.code == "INVALID_ARGUMENT" and "UnhandledCommand" not in error.message or error.code == "PERMISSION_DENIED":
+            if error.code == "INVALID_ARGUMENT" and "UnhandledCommand" not in error.message or error.code in _REFUSALS:
                 self.worker.report(self.entry.run.workflow_id, error)
             return self.end(keeps_run=False)
         for task in answer.activity_tasks:
-            self.worker.steps.take(task, self.sent, self.eager.get(task.activity_id))
+            step = self.eager.get(task.activity_id)
+            self.worker.steps.take(task, self.sent, step and step.prepare(task))
         if self.withdrawn and (tickets := {one.ticket for one in self.withdrawn if isinstance(one, Step)}):
             self.worker.steps.withdraw(tickets)
         if answer.workflow_task.task_token and not self.next:
@@ -191,22 +201,21 @@ class Turn:
     def fail(self, error: BaseException) -> None:
         # The server repeats a failed task at once. Later attempts are left to time out, which paces them.
         if self.task.attempt <= 1:
-            cause = "NON_DETERMINISTIC_ERROR" if isinstance(error, Mismatch) else "WORKFLOW_WORKER_UNHANDLED_FAILURE"
-            report = self.worker.client.ask(
-                "RespondWorkflowTaskFailed", task_token=self.task.task_token, identity=self.worker.client.identity,
-                cause=enum_value(f"WORKFLOW_TASK_FAILED_CAUSE_{cause}"), failure=new_failure(error),
+            report = pb.RespondWorkflowTaskFailedRequest(
+                task_token=self.task.task_token, identity=self.worker.client.identity, failure=new_failure(error),
+                cause=pb.WORKFLOW_TASK_FAILED_CAUSE_WORKFLOW_WORKER_UNHANDLED_FAILURE,
             )  # fmt: skip
-            self.runs.after(report, lambda *_: None)
+            if isinstance(error, Mismatch):
+                report.cause = pb.WORKFLOW_TASK_FAILED_CAUSE_NON_DETERMINISTIC_ERROR
+            self.runs.after(self.worker.client.call(pb.RespondWorkflowTaskFailed, report), lambda *_: None)
         self.worker.report(self.entry.run.workflow_id, error)
         self.end(keeps_run=False)
 
     def end(self, keeps_run: bool) -> None:
         self.worker.steps.release(self.eager.values())
-        del self.runs.turns[self.run_id]
         if keeps_run:
             self.runs.cache.put(self.run_id, self.entry)
         else:
             self.entry.run.evict()
             self.runs.release(self.run_id, None)
-        if self.next:
-            self.runs.take(*self.next)
+        self.runs.end_task(self.run_id)

@@ -1,0 +1,67 @@
+"""The numbers from which `ctx.uuid` and `ctx.random` derive their values.
+
+One counter numbers all draws, in each history format, so a run that starts again draws the same values. Format 2 records the
+position and the kind of each number. A replay finds it by these, so a draw that new code adds or removes shifts no other.
+"""
+
+import dataclasses
+from typing import Any, Literal
+
+from .state import RunState, changed
+
+_CALLS = {"u": "ctx.uuid()", "r": "ctx.random()"}
+
+
+@dataclasses.dataclass
+class _Record:
+    """The draws of one kind at one position."""
+
+    event_id: int
+    numbers: list[int] = dataclasses.field(default_factory=list)
+    drawn_count: int = 0
+
+
+class Draws:
+    def __init__(self) -> None:
+        self.last_number = 0
+        self.records: dict[tuple[str, str], _Record] = {}
+        # The kinds that a replay has drawn at a position without a record.
+        self.added_kinds: set[str] = set()
+        # Each has a position, the first number, and the kinds of consecutive draws.
+        self.unsent: list[tuple[str, int, list[str]]] = []
+
+    def learn(self, entries: list[Any], event_id: int) -> None:
+        for position, first, kinds in entries:
+            for number, kind in enumerate(kinds, first):
+                self.records.setdefault((position, kind), _Record(event_id)).numbers.append(number)
+                self.last_number = max(self.last_number, number)
+
+    def next(self, run: RunState, kind: Literal["u", "r"]) -> int:
+        position = run.position
+        if record := self.records.get((position, kind)):
+            record.drawn_count += 1
+            if record.drawn_count <= len(record.numbers):
+                return record.numbers[record.drawn_count - 1]
+        elif run.is_replaying:
+            self.added_kinds.add(kind)
+        self.last_number += 1
+        if run.rules.format > 1:
+            if not self.unsent or self.unsent[-1][0] != position:
+                self.unsent.append((position, self.last_number, []))
+            self.unsent[-1][2].append(kind)
+        return self.last_number
+
+    def take_unsent(self) -> list[Any]:
+        entries = [[position, first, "".join(kinds)] for position, first, kinds in self.unsent]
+        self.unsent.clear()
+        return entries
+
+    def check(self, run: RunState) -> None:
+        """Ends a replay. Raises `Mismatch` if a call may have got another value than before."""
+        for (_, kind), record in self.records.items():
+            call, count = _CALLS[kind], len(record.numbers)
+            if record.drawn_count < count and kind in self.added_kinds:
+                raise changed(record.event_id, f"a call of {call}", "makes it at another point")
+            if record.drawn_count not in (0, count):
+                run.doubt(call, changed(record.event_id, f"{count} × {call} in a row", f"has {record.drawn_count} there"))
+        self.records.clear()

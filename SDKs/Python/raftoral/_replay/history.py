@@ -1,0 +1,156 @@
+"""Gives a run its history, one event at a time, and lets the code run until it is blocked after each.
+
+A live run takes the same path as a replay, so races have the same winner.
+"""
+
+import threading
+from collections.abc import Sequence
+
+from .._wire import schema as pb
+from .._wire import values
+from .._wire.rules import FORMAT_2, PIN_MARKER, STRICT
+from .events import HANDLERS, mismatch
+from .formats import rules_of
+from .operations import Timer
+from .run import Run
+from .signals import UNFIT_MARKER
+from .state import changed, marker
+from .waits import WAIT_MARKER
+
+# Records what a workflow task has done without a command.
+_SEEN_MARKER = "raftoral/seen"
+_SCHEDULED = pb.EVENT_TYPE_WORKFLOW_TASK_SCHEDULED
+_STARTED = pb.EVENT_TYPE_WORKFLOW_TASK_STARTED
+_COMPLETED = pb.EVENT_TYPE_WORKFLOW_TASK_COMPLETED
+_ACCEPTED = pb.EVENT_TYPE_WORKFLOW_EXECUTION_UPDATE_ACCEPTED
+_OPERATIONS = {
+    pb.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED,
+    pb.EVENT_TYPE_TIMER_STARTED,
+    pb.EVENT_TYPE_START_CHILD_WORKFLOW_EXECUTION_INITIATED,
+    pb.EVENT_TYPE_SIGNAL_EXTERNAL_WORKFLOW_EXECUTION_INITIATED,
+}
+OWN_ENDS = {
+    pb.EVENT_TYPE_WORKFLOW_EXECUTION_COMPLETED,
+    pb.EVENT_TYPE_WORKFLOW_EXECUTION_FAILED,
+    pb.EVENT_TYPE_WORKFLOW_EXECUTION_CANCELED,
+    pb.EVENT_TYPE_WORKFLOW_EXECUTION_CONTINUED_AS_NEW,
+}
+# Servers shorten longer timers, each in its own way.
+_TIMER_SECONDS_MAX = 50 * 365 * 86_400
+
+
+def feed(run: Run, events: Sequence[pb.HistoryEvent]) -> None:
+    """Skips the events that the run has read already. Raises the error for which the run stalls."""
+    if run.mistake:
+        raise run.mistake
+    kinds = [event.event_type for event in events]
+    # A workflow task has decided on all events before its completion.
+    decided_count = len(kinds) - kinds[::-1].index(_COMPLETED) if _COMPLETED in kinds else 0
+    audit = None if run.read_id else _look_ahead(run, events, kinds)
+    first_id = events[0].event_id if events else 0
+    run.feeder = threading.get_ident()
+    try:
+        for index, kind in enumerate(kinds):
+            if (event_id := first_id + index) <= run.read_id:
+                continue
+            if kind != _SCHEDULED and kind != _STARTED:
+                run.read_id = event_id
+            if known := HANDLERS.get(kind):
+                run.is_replaying = index < decided_count or kind == _ACCEPTED
+                run.woken_by, run.last_action = event_id, ""
+                known[1](run, getattr(events[index], known[0]), event_id)
+                if run.ready:
+                    # A live update runs before its event exists.
+                    if kind != _ACCEPTED:
+                        run.event = events[index]
+                    run.settle()
+                if audit:
+                    audit.follow(kind, events[index])
+    finally:
+        run.feeder = None
+    if audit:
+        audit.end(is_closed=kinds[-1] in OWN_ENDS)
+    run.is_replaying = False
+
+
+def seen_marker(run: Run, held_count: int) -> pb.Command | None:
+    """`held_count` is the number of operations that a limit keeps from this workflow task."""
+    if not (run.draws.unsent or run.signals.unsent or held_count and run.rules.is_strict):
+        return None
+    seen = {"draws": run.draws.take_unsent(), "signals": run.signals.take_unsent(), "held": held_count}
+    packed = values.pack({name: part for name, part in seen.items() if part})
+    run.host.check_payload(packed, "the record of drawn values and received signals")
+    return marker(_SEEN_MARKER, seen=packed)
+
+
+def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -> "_Audit | None":
+    """The code runs before the events that record its rules and its markers."""
+    run.function = run.host.function(events[0].workflow_execution_started_event_attributes.workflow_type.name)
+    if _COMPLETED not in kinds:
+        run.rules = STRICT if run.function._app._is_strict else FORMAT_2
+        return None
+    run.rules = rules_of(events[kinds.index(_COMPLETED)].workflow_task_completed_event_attributes.sdk_metadata.lang_used_flags)
+    audit = _Audit(run)
+    for event, kind in zip(events, kinds, strict=True):
+        if kind != pb.EVENT_TYPE_MARKER_RECORDED:
+            continue
+        attributes = event.marker_recorded_event_attributes
+        name, details = attributes.marker_name, attributes.details
+        if "patch-data" in details:
+            run.patches[values.unpack(details["patch-data"])["id"]] = True
+        elif name == _SEEN_MARKER:
+            seen = values.unpack(details["seen"])
+            run.draws.learn(seen.get("draws", []), event.event_id)
+            run.signals.learn(seen.get("signals", []), event.event_id)
+            audit.held_counts[attributes.workflow_task_completed_event_id] = seen.get("held", 0)
+        elif name == UNFIT_MARKER:
+            run.signals.unfit_ids.add(values.unpack(details["signal"]))
+        elif name == PIN_MARKER:
+            run.pins[values.unpack(details["key"])] = details["value"].payloads[0]
+        elif name == WAIT_MARKER and event.HasField("user_metadata"):
+            run.shown_wait = values.take(event.user_metadata.summary)
+    return audit if run.rules.format > 1 else None
+
+
+class _Audit:
+    """Finds the changes of code that the ids of operations do not show."""
+
+    def __init__(self, run: Run) -> None:
+        self.run = run
+        self.held_counts: dict[int, int] = {}
+        # The last completed workflow task, and how many more commands today's code would have sent in it.
+        self.completed_id = self.surplus_count = 0
+        # The timers of another length, with their recorded seconds.
+        self.timers: dict[Timer, float] = {}
+
+    def follow(self, kind: int, event: pb.HistoryEvent) -> None:
+        run = self.run
+        if kind == _COMPLETED:
+            self.completed_id = event.event_id
+            # The length of a timer no longer matters once the code has gone on after it.
+            self.timers = {timer: span for timer, span in self.timers.items() if not (timer.done() or timer.is_unwanted)}
+        if kind == _COMPLETED or kind == _ACCEPTED:
+            self.surplus_count = len(run.unsent) + run.is_over() - self.held_counts.get(self.completed_id, 0)
+        elif kind == _STARTED:
+            self.check_surplus()
+        elif kind in _OPERATIONS:
+            self.surplus_count -= 1
+            if isinstance(timer := run.recorded[event.event_id], Timer):
+                recorded = event.timer_started_event_attributes.start_to_fire_timeout
+                span = recorded.seconds + recorded.nanos / 1e9
+                if abs(min(span, _TIMER_SECONDS_MAX) - min(timer.seconds, _TIMER_SECONDS_MAX)) > 0.0015:
+                    self.timers[timer] = span
+
+    def check_surplus(self) -> None:
+        """Code that does more than the history has may have lost a wait, so that the next one has taken its outcome."""
+        if self.surplus_count > 0 and self.run.rules.is_strict:
+            raise mismatch(self.run, self.completed_id, "a workflow task that began nothing further")
+
+    def end(self, is_closed: bool) -> None:
+        run = self.run
+        if not is_closed:
+            self.check_surplus()
+            for timer, span in self.timers.items():
+                run.doubt(timer.name, changed(timer.event_id, f"{timer.id} of {span:g} s", f"asks for {timer.seconds:g} s"))
+        run.draws.check(run)
+        run.signals.check(run)

@@ -1,0 +1,133 @@
+"""All that the SDK needs of the private parts of Python, asyncio and anyio. `check` runs when an app starts."""
+
+import asyncio
+import functools
+import operator
+import os
+import sys
+from collections.abc import Callable, Iterator
+from types import FrameType, MethodType
+from typing import Any, Literal
+
+from .._errors import UsageError
+from .._wire.failures import is_own_file
+
+running_loop: Callable[[], Any] = asyncio._get_running_loop
+set_running_loop: Callable[[Any], None] = asyncio._set_running_loop
+frame_at = sys._getframe
+frames_of_threads = sys._current_frames
+
+_ANYIO_DELIVERY = "CancelScope._deliver_cancellation"
+_ANYIO_THREADS = {"WorkerThreadPool.submit", "AsyncIOBackend.run_sync_in_worker_thread", "run_sync_in_worker_thread"}
+_SELF_CANCELLERS = "Timeout._on_timeout", "TaskGroup._on_task_done"
+_PRIMITIVES = asyncio.Lock, asyncio.Semaphore, asyncio.Event, asyncio.Condition, asyncio.Queue
+
+
+@functools.cache
+def check() -> None:
+    """Raises `UsageError` on a Python that lacks one of the parts."""
+    try:
+        operator.attrgetter(*_SELF_CANCELLERS, "Handle._run", "futures._set_result_unless_cancelled", "Lock._loop")(asyncio)
+        operator.attrgetter("_errors")(asyncio.TaskGroup())
+        operator.attrgetter("f_code.co_qualname")(frame_at())
+    except AttributeError as error:
+        raise UsageError(
+            f"durable functions cannot run on Python {sys.version.split()[0]}: {error}. "
+            "Upgrade the package raftoral, or use an earlier Python"
+        ) from None
+
+
+def run_handle(handle: asyncio.Handle) -> None:
+    if not handle.cancelled():
+        handle._run()
+
+
+def _module(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__", ""))
+
+
+def canceller(caller: FrameType) -> Literal["asyncio", "anyio"] | None:
+    """The library whose scope cancels a task, and will take that back."""
+    name = caller.f_code.co_qualname
+    return "asyncio" if name in _SELF_CANCELLERS else "anyio" if name == _ANYIO_DELIVERY else None
+
+
+def repeats_cancellation(callback: object) -> bool:
+    """A cancelled scope of anyio schedules this callback again and again, until all its tasks have left it."""
+    return type(callback) is MethodType and getattr(callback, "__qualname__", "") == _ANYIO_DELIVERY
+
+
+def begins_thread(caller: FrameType) -> bool:
+    """Whether anyio makes the future for a call in a thread. It does not use `run_in_executor`."""
+    return caller.f_code.co_qualname in _ANYIO_THREADS
+
+
+def ends_sleep(callback: object) -> bool:
+    return callback is vars(asyncio.futures)["_set_result_unless_cancelled"]
+
+
+def is_as_completed(caller: FrameType) -> bool:
+    while _module(caller).startswith("asyncio.") and caller.f_back:
+        if caller.f_code.co_qualname.startswith(("as_completed", "_AsCompleted")):
+            return True
+        caller = caller.f_back
+    return False
+
+
+def kind_of_wait(caller: FrameType) -> Literal["queue", "race"] | None:
+    """For a caller of `create_future` whose outcome depends on the order of results."""
+    if not _module(caller).startswith("asyncio."):
+        return None
+    if caller.f_code.co_qualname == "Queue.get":
+        return "queue"
+    return "race" if caller.f_locals.get("return_when", asyncio.ALL_COMPLETED) != asyncio.ALL_COMPLETED else None
+
+
+def primitive_of(frame: FrameType) -> Any:
+    """The lock, event or queue whose method has this frame, or None."""
+    return frame.f_locals.get("self") if _module(frame).startswith(("asyncio.locks", "asyncio.queues", "anyio.")) else None
+
+
+def unbind_primitive(caller: FrameType) -> None:
+    """A lock remembers the first loop that waits for it. Other runs would get a `RuntimeError`, which their code could catch."""
+    if isinstance(primitive := primitive_of(caller), _PRIMITIVES):
+        vars(primitive).pop("_loop", None)
+
+
+def acquires_lock(frame: FrameType) -> bool:
+    return frame.f_code.co_name.startswith("acquire") and primitive_of(frame) is not None
+
+
+def waiting_frames(task: asyncio.Task[Any]) -> Iterator[FrameType]:
+    """From the outermost coroutine inward."""
+    waiting: Any = task.get_coro()
+    while frame := getattr(waiting, "cr_frame", None):
+        yield frame
+        waiting = waiting.cr_await
+
+
+def leaves_failed_group(task: asyncio.Task[Any]) -> bool:
+    """Before Python 3.13, a `TaskGroup` swallows a cancellation while it waits for the siblings of a failed task."""
+    for frame in waiting_frames(task):
+        if frame.f_code is asyncio.TaskGroup.__aexit__.__code__:
+            return bool(frame.f_locals["self"]._errors)
+    return False
+
+
+def is_of_user(frame: FrameType) -> bool:
+    is_of_library = _module(frame).partition(".")[0] in ("asyncio", "anyio", "contextlib")
+    return not is_of_library and not is_own_file(frame.f_code.co_filename)
+
+
+def line_of(frame: FrameType) -> str:
+    return f" at {os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
+
+
+def calling_line() -> str:
+    """Such as ` at shop.py:12`. It is empty in a task that has no code of the user."""
+    frame: FrameType | None = frame_at(1)
+    while frame and frame.f_code is not run_handle.__code__:
+        if is_of_user(frame):
+            return line_of(frame)
+        frame = frame.f_back
+    return ""

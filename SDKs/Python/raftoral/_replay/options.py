@@ -1,0 +1,60 @@
+"""The options and names of steps."""
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Literal, TypedDict
+
+from .._wire.messages import Duration, seconds
+from .._wire.settings import check_names
+from .loop import current_task, scopes
+from .operations import StepOptions
+from .run import Run
+from .updates import UpdateScope
+
+
+class CallOptions(TypedDict, total=False):
+    """docs/functions/behavior.md describes each."""
+
+    name: str
+    attempts: int
+    timeout: Duration
+    backoff: Duration
+    backoff_max: Duration
+    lease: Duration
+    queue: str
+    on_max_attempts: Literal["pause", "fail"]
+    undo: Callable[[Any], object]
+
+
+def check_choice(on_max_attempts: object) -> None:
+    if on_max_attempts not in (None, "pause", "fail"):
+        raise ValueError(f"the option on_max_attempts is {on_max_attempts!r}, and must be 'pause' or 'fail'")
+
+
+def checked(former: StepOptions, options: CallOptions) -> StepOptions:
+    check_names(options, CallOptions)
+    check_choice(options.get("on_max_attempts"))
+    given: dict[str, Any] = {name: value for name, value in options.items() if name not in ("name", "undo")}
+    for name in given.keys() - {"queue", "on_max_attempts"}:
+        given[name] = seconds(given[name])
+        if not given[name] > 0:
+            raise ValueError(f"the option {name} is {given[name]}, and must be more than 0")
+    return former._replace(**given)
+
+
+def step_name(run: Run, body: Any) -> str:
+    name: str = getattr(body.func if isinstance(body, partial) else body, "__name__", type(body).__name__)
+    if not callable(body):
+        run.refuse(
+            "give a step its function and arguments apart, as in ctx.step(charge, order); for a durable function, use ctx.child"
+        )
+    if name == "<lambda>":
+        run.refuse("a lambda has no name for its step: write ctx.options(name=...).step(...)")
+    return name
+
+
+def step_id(run: Run, name: str, is_chosen: bool) -> tuple[str, bool]:
+    """The steps of an update are counted apart, because updates overlap."""
+    if (within := scopes.get()) and isinstance(within[0], UpdateScope):
+        name = f"{within[0].id}/{name}"
+    return run.step_ids.next(name, current_task(), run, is_chosen)

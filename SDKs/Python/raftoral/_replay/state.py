@@ -1,0 +1,195 @@
+"""What all parts of a run share: its identity, its rules, its open operations, and the commands that its history lacks."""
+
+import asyncio
+import uuid
+from collections.abc import Callable
+from typing import Any, TypeVar, TypeVarTuple
+
+from .._errors import Mismatch, log
+from .._wire import schema as pb
+from .._wire import values
+from .._wire.messages import command
+from .._wire.rules import FORMAT_1, PIN_MARKER
+from .definitions import Definition, Host
+from .loop import Future, RunLoop, Task, scopes
+from .room import Room
+
+# What `describe` shows of a wait. Temporal's server allows 400 bytes.
+SUMMARY_BYTE_COUNT_MAX = 300
+# The changes of code that a process logs. Each is logged once for its function.
+_LOGGED_COUNT_MAX = 1_000
+_logged: set[tuple[str, str]] = set()
+R = TypeVar("R")
+Arguments = TypeVarTuple("Arguments")
+
+
+def shortened(summary: str) -> str:
+    summary = summary[:SUMMARY_BYTE_COUNT_MAX]
+    while len(values.to_json(summary)) > SUMMARY_BYTE_COUNT_MAX:
+        summary = summary[:-10]
+    return summary
+
+
+def marker(name: str, summary: str | None = None, **details: pb.Payloads) -> pb.Command:
+    made = command("record_marker", marker_name=name, details=details)
+    if summary is not None:
+        values.put(shortened(summary), made.user_metadata.summary)
+    return made
+
+
+def changed(event_id: int, recorded: str, instead: str) -> Mismatch:
+    """Diagnosis and repairs read the beginning of the message."""
+    return Mismatch(
+        f"[TMPRL1100] Event {event_id} records {recorded}, but the function {instead}. "
+        "If its steps have changed, restore the former code, or guard the change with ctx.patched"
+    )
+
+
+class RunState(RunLoop):
+    function: Definition
+    main: Task
+    # Its keys derive from this: the run that resets and repairs have started from, or what its parent or predecessor has chosen.
+    original_id: str
+    queue: str
+    rules = FORMAT_1
+    header: pb.Header | None = None
+    is_replaying = False
+    # The server's advice to continue as new: in the last workflow task that has started, and as the code sees it.
+    is_long = seems_long = False
+    # A copy only answers queries and supplies the bodies of steps.
+    is_copy = False
+    # The id of the event, or the update, that has woken the code, and what the code has last begun or taken since then.
+    woken_by: int | str = 0
+    last_action = ""
+    # The attempts that use its closures.
+    hold_count = 0
+    is_eviction_due = False
+
+    def __init__(self, host: Host, workflow_id: str) -> None:
+        super().__init__(workflow_id)
+        self.host = host
+        self.workflow_id = workflow_id
+        self.room = Room()
+        self.counts: dict[str, int] = {}
+        self.open: dict[str, Operation] = {}
+        self.unsent: dict[str, Operation] = {}
+        self.unwanted: dict[str, Operation] = {}
+        self.recorded: dict[int, Operation] = {}
+        # Commands that nothing waits for: markers and search attributes.
+        self.notes: list[pb.Command] = []
+        self.pins: dict[str, pb.Payload] = {}
+
+    @property
+    def position(self) -> str:
+        """Where the code is, in terms that an edit elsewhere does not change."""
+        return f"{self.woken_by}/{self.last_action}"
+
+    def is_over(self) -> bool:
+        return self.main.done()
+
+    def next_id(self, name: str) -> str:
+        """For operations other than steps. Their ids have no `#`, so they clash with none."""
+        count = self.counts[name] = self.counts.get(name, 0) + 1
+        return f"{name}-{count}"
+
+    def key(self, name: str) -> str:
+        return str(uuid.uuid5(uuid.UUID(self.original_id), name))
+
+    def drop(self, operation: "Operation") -> None:
+        self.open.pop(operation.id, None)
+        self.unsent.pop(operation.id, None)
+        self.unwanted.pop(operation.id, None)
+
+    def doubt(self, subject: str, error: Mismatch) -> None:
+        """For a change that is right in some programs and wrong in others."""
+        if self.rules.is_strict:
+            self.stall(error)
+        if (self.function.name, subject) not in _logged and len(_logged) < _LOGGED_COUNT_MAX and not self.is_evicted:
+            _logged.add((self.function.name, subject))
+            log.warning("the run %r continues, because it is not strict: %s", self.workflow_id, str(error).partition("] ")[2])
+
+    def convert(self, conversion: Callable[[*Arguments], R], *args: *Arguments) -> R:
+        """Reads or writes a value. Code that caught a failure of that would take a step that has acted for one that has not."""
+        try:
+            return conversion(*args)
+        except Exception as error:
+            if self.rules.format > 1:
+                self.stall(error)
+            raise
+
+    def stored(self, pack: Callable[[*Arguments, str], pb.Payloads], *args: *Arguments, what: str) -> pb.Payloads:
+        """Writes values by a method of the rules, and checks their size."""
+        packed = self.convert(lambda: pack(*args, what))
+        self.convert(self.host.check_payload, packed, what)
+        return packed
+
+    def pinned(self, key: str, /) -> pb.Payload | None:
+        return self.pins.get(key)
+
+    def pin(self, key: str, payload: pb.Payload, /) -> None:
+        self.host.check_payload(packed := pb.Payloads(payloads=[payload]), f"the value of {key} with its defaults")
+        self.pins[key] = payload
+        self.notes.append(marker(PIN_MARKER, key=values.pack(key), value=packed))
+
+    def take_room(self, byte_count: int, history_byte_count_max: int) -> bool:
+        """Sets room aside for a result, unless that would overrun the history."""
+        return self.room.take(byte_count, history_byte_count_max)
+
+    def hold(self) -> None:
+        """Delays an eviction until `release`, because its `finally` blocks could change what an attempt reads."""
+        self.hold_count += 1
+
+    def release(self) -> None:
+        self.hold_count -= 1
+        if self.is_eviction_due and not self.hold_count and self.outer and not self.outer.is_closed():
+            self.outer.call_soon(self.evict)
+
+
+class Operation(Future):
+    """What a function asks the cluster for. An event of the history completes it."""
+
+    # Of the event that records its command.
+    event_id = 0
+    is_unwanted = False
+    # Whether it counts toward the run's open work.
+    is_work = True
+    command: pb.Command
+    # A scope of anyio knows its own cancellation by this.
+    cancel_message: Any = None
+
+    def __init__(self, run: RunState, operation_id: str, name: str = "") -> None:
+        super().__init__(run)
+        self.run, self.id, self.name, self.scopes = run, operation_id, name, scopes.get()
+        run.open[operation_id] = run.unsent[operation_id] = self
+        run.last_action = operation_id
+        run.progress += 1
+
+    def write(self, completion: pb.RespondWorkflowTaskCompletedRequest) -> None:
+        completion.commands.append(self.command)
+
+    def withdrawal(self) -> pb.Command | None:
+        """The command that cancels it, if that is possible now."""
+        return None
+
+    def cancel(self, msg: Any = None) -> bool:
+        """Once it is recorded, its caller gets the `CancelledError` only with its end."""
+        if self.done():
+            return False
+        self.run.check_waker()
+        if self.run.is_evicted or not self.event_id:
+            self.run.drop(self)
+            return super().cancel(msg)
+        # No scope may swallow the cancellation of the run, which has no message.
+        if not self.is_unwanted or msg is None:
+            self.cancel_message = msg
+        if not self.is_unwanted:
+            self.is_unwanted = True
+            self.run.unwanted[self.id] = self
+        return True
+
+    def end(self, result: pb.Payloads | None = None, error: BaseException | None = None) -> None:
+        self.run.drop(self)
+        if self.is_unwanted:
+            asyncio.Future.cancel(self, self.cancel_message)
+        else:
+            self.set_exception(error) if error else self.set_result(result)

@@ -18,8 +18,9 @@ LAYERS = {
     "replay": "replay",
     "client": "client",
     "worker": "worker",
-    "app": "app api index init",
-    "testing": "testing",
+    "app": "app api index",
+    # Python's package also has `raftoral.testing` as an attribute.
+    "testing": "testing init",
 }
 RANKS = {name: rank for rank, names in enumerate(LAYERS.values()) for name in names.split()}
 RELATIVE_IMPORT = re.compile(r"""\b(?:from|import|require)\s*\(?\s*["'](\.[^"']*)["']""")

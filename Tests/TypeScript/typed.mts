@@ -1,6 +1,6 @@
 // It must compile against the installed package, with an error in each marked line.
 
-import { App, type Schema, signal } from "raftoral";
+import { App, type Context, type Schema, signal } from "raftoral";
 import { serve } from "raftoral/testing";
 
 declare const day: Schema<Date, string>;
@@ -36,3 +36,21 @@ await buy.start({ cents: "1" });
 await run.signal(approval, "yes");
 // @ts-expect-error
 await run.signal(approval);
+
+type Json = string | number | boolean | null | Json[] | { [key: string]: Json };
+type Dates = Date | Dates[] | { [key: string]: Dates };
+declare const dates: Dates;
+app.function("carries", async (ctx, json: Json, file: { id: bigint; content: Uint8Array }, count: number = 0) => {
+  const same: typeof file = await ctx.step("file", () => file);
+  const texts: Json[] = [await ctx.step("json", () => json), await ctx.step("dates", () => dates)];
+  // @ts-expect-error: the handler would get a string
+  ctx.onUpdate("postpone", (until: Date) => until.getTime());
+  return [same, texts, count + 1];
+});
+// @ts-expect-error: the function would get a string
+app.function("redeem", async (_, coupon: { expires?: Date }) => coupon.expires);
+// @ts-expect-error
+app.function("count", async (_, stock: Map<string, number>[]) => stock.length);
+export function wrapped<T>(body: (ctx: Context, input: T) => Promise<number>) {
+  return app.function("wrapped", body);
+}

@@ -30,10 +30,13 @@ type Converted<T, Lost> = T extends Primitive | Uint8Array
 /** A value as it comes back: a `Date` has become a string. Bytes and bigints keep their types. */
 export type Stored<T> = Converted<T, never>;
 
-/**
- * Makes a function fail to compile if it would not get its parameters `A` as it declares them, such as a `Date` or a `Map`.
- * A generic wrapper passes the check on to its callers: `body: ((ctx: Context, ...args: A) => Promise<R>) & Carried<A>`.
- */
-export type Carried<A extends unknown[]> = [Converted<A, "lost">] extends [A]
-  ? unknown
-  : { "JSON cannot carry the type of a parameter: declare it as Stored<T>, or give a schema": never };
+// While `A` is generic, the compiler ignores a branch that is `any`. So a generic wrapper around a function compiles.
+// biome-ignore lint/suspicious/noExplicitAny: see above
+type Demanded<A> = [Converted<A, "lost">] extends [A] ? never : any;
+
+/** Makes a function fail to compile if it would not get its parameters `A` as it declares them, such as a `Date` or a `Map`. */
+export type Carried<
+  A extends unknown[],
+  // The compiler's message shows it.
+  Remedy = "JSON cannot carry the type of a parameter: declare it as Stored<T>, or give a schema",
+> = Record<Demanded<A>, Remedy>;

@@ -33,6 +33,7 @@ Login = create_model("Login", password=(str, Field("", exclude=True)))
 Masked = create_model("Masked", card=Annotated[str, pydantic.PlainSerializer(lambda card: card[-2:])])
 Cat, Dog = (create_model(name, kind=(Literal[name], name), age=(int, 1)) for name in ("Cat", "Dog"))
 Priced = create_model("Priced", __config__={"serialize_by_alias": True}, amount_cents=(int, Field(0, serialization_alias="amountCents")))
+Named = create_model("Named", __config__={"serialize_by_alias": True}, full_name=(str, Field(alias="fullName")))
 
 
 class Socket: ...
@@ -216,6 +217,12 @@ def test_the_readers_rules_hold_for_a_value_that_has_not_passed_them():
             FORMAT_2.unpack(FORMAT_2.pack_all([value], "it"), hint, "it")
 
 
+def test_the_bug_of_a_validator_is_not_taken_for_an_unfit_value():
+    with pytest.raises(UsageError, match="Fix the validator") as raised:
+        FORMAT_2.unpack(values.pack(1), Annotated[int, pydantic.AfterValidator(len)], "it")
+    assert not isinstance(raised.value, Unfit)
+
+
 def test_a_pin_does_not_grow_with_a_list():
     STRICT.step_result("it", values.pack([{"unknown": 1}] * 200), list[Cat], history := History())
     assert history.markers["it"].ByteSize() < 200
@@ -229,9 +236,11 @@ def test_malformed_notes_do_not_fit(notes):
 
 
 def test_the_data_has_aliases_and_its_digest_is_that_of_format_1():
-    parameters, args = values.Parameters(lambda *_: None), [Priced(amount_cents=5), (1,)]
+    parameters, args = values.Parameters(lambda *_: None), [Priced(amount_cents=5), Named(fullName="a")]
     old, new = (one.pack_arguments(parameters, args, {}, "it") for one in (FORMAT_1, FORMAT_2))
-    assert json.loads(new.payloads[0].data) == {"amountCents": 5} and rules.has_notes(new) and not rules.has_notes(old)
+    assert [json.loads(one.data) for one in new.payloads] == [{"amountCents": 5, "amount_cents": 5}, {"fullName": "a"}]
+    assert [values.take(payload, type(one)) for payload, one in zip(new.payloads, args, strict=True)] == args
+    assert rules.has_notes(new) and not rules.has_notes(old)
     assert rules.digest(parameters, args, {}, old) == rules.digest(parameters, args, {}, new)
 
 

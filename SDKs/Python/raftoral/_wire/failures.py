@@ -19,7 +19,6 @@ _UNFIT_RESULT = "UnfitResult"
 _OWN_FOLDER = os.path.dirname(os.path.dirname(__file__)) + os.sep
 _ENDINGS = {"timeout_failure_info": "TimedOut", "canceled_failure_info": "Cancelled", "terminated_failure_info": "Terminated"}
 
-Failure = pb.Failure
 E = TypeVar("E", bound=Reported)
 
 
@@ -41,7 +40,7 @@ def failure_of(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0) ->
 
 def new_failure(error: BaseException, rules: Rules = FORMAT_1, depth: int = 0) -> pb.Failure:
     frames = [frame for frame in traceback.extract_tb(error.__traceback__) if not is_own_file(frame.filename)]
-    failure = Failure(
+    failure = pb.Failure(
         message=_text(error.message or error if isinstance(error, Failed) else error)[:FAILURE_TEXT_LENGTH_MAX],
         stack_trace=_text("".join(traceback.format_list(frames)))[-FAILURE_TEXT_LENGTH_MAX:],
         application_failure_info={"type": type(error).__name__, "non_retryable": isinstance(error, Failed | UsageError)},

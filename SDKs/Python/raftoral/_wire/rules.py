@@ -12,13 +12,13 @@ from .._errors import Unfit, Unstorable, UsageError, log
 from . import schema as pb
 from . import values
 from .stored import notes
-from .stored.annotations import annotations
+from .stored.annotations import annotations, unwrapped
 from .stored.gaps import records_in
 from .stored.hints import ANY, Hint, hint_of
 from .stored.pins import Pin
 from .stored.reader import Reader
 from .stored.results import call_hint
-from .stored.shapes import ATOMS, Problem
+from .stored.shapes import ATOMS, Problem, ValidatorBug
 from .values import NOTES_KEY, Parameters
 
 # The hint of a value whose reader names the type.
@@ -69,7 +69,7 @@ class Rules:
             if hint is None or hint is Any or type(hint) is type and hint in values.JSON_TYPES:
                 return hint
         hint = call_hint(function, args, kwargs or {})
-        _readable(hint, f"the result of {getattr(function, '__name__', None) or values.unwrapped(function).__name__}")
+        _readable(hint, f"the result of {getattr(function, '__name__', None) or unwrapped(function).__name__}")
         return hint
 
     def put(self, value: object, payload: pb.Payload, hint: Any, what: str) -> None:
@@ -137,6 +137,8 @@ class Rules:
             if (reader.conversion_count or reader.incomplete) and declared.records:
                 self._settle(value, json.loads(payload.data), declared, reader, what, pins, key)
             return value
+        except ValidatorBug as problem:
+            raise UsageError(f"{what} cannot be read: {problem}. Fix the validator, or let it raise ValueError") from None
         except (Problem, ValueError, RecursionError) as problem:
             raise Unfit(f"{what} does not fit its type hint: {problem}") from None
 

@@ -16,8 +16,7 @@ from google.protobuf.message import Message
 
 from .._errors import Unstorable, UsageError
 from . import schema as pb
-from .stored.annotations import annotations, resolved, signature
-from .stored.annotations import unwrapped as unwrapped  # noqa: PLC0414
+from .stored.annotations import annotations, resolved, signature, unwrapped
 
 HAS_PYDANTIC = importlib.util.find_spec("pydantic") is not None
 NOTES_KEY = "raftoral-notes"
@@ -133,15 +132,6 @@ def unpack(packed: pb.Payloads, hint: Any = Any) -> Any:
     return take(payloads[0], hint) if payloads else None
 
 
-def step_result(step_id: str, packed: pb.Payloads, hint: Any) -> Any:
-    """The error of a result that does not fit keeps its type for the code, and names the step for the diagnosis."""
-    try:
-        return unpack(packed, hint)
-    except ValueError as error:
-        vars(error)["_unfit_step_id"] = step_id
-        raise
-
-
 def result_hint(function: Any) -> Any:
     function = function if type(function) is types.FunctionType else unwrapped(function)
     hint = function if inspect.isclass(function) else annotations(function).get("return", Any)
@@ -178,12 +168,3 @@ class Parameters:
         bound = self.signature.bind(*args, **kwargs)
         bound.apply_defaults()
         return bound.args
-
-    def pack(self, args: Sequence[object], kwargs: dict[str, object]) -> pb.Payloads:
-        return pack(*self.bound(args, kwargs))
-
-    def unpack(self, packed: pb.Payloads) -> list[Any]:
-        payloads, hints = packed.payloads, self.hints
-        if len(payloads) != len(hints):
-            self.signature.bind(*payloads)
-        return [take(payload, hints[min(index, len(hints) - 1)]) for index, payload in enumerate(payloads)]

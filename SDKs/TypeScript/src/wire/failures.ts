@@ -19,8 +19,6 @@ const ENDINGS: Record<string, keyof Failure> = {
 };
 const recorded = new WeakMap<object, Failure>();
 
-export { unfitResults };
-
 /** A failure from the history stays as it is, because a repair finds the failed step by it. */
 export function failureOf(error: unknown, rules = FORMAT_1, depth = 0): Init<Failure> {
   return recorded.get(error as object) ?? newFailure(error, rules, depth);

@@ -19,6 +19,8 @@ export const unfitResults = new WeakSet<object>();
 /** A run's record of what its reads have drawn. `key` names a stored value. */
 export interface Pins {
   readonly isReplaying: boolean;
+  /** The run's own logger is silent in a replay, where a changed schema shows. */
+  readonly host?: { readonly logger: Logger };
   pinned(key: string): Payload | undefined;
   pin(key: string, payload: Payload): void;
 }
@@ -27,9 +29,6 @@ export interface Reading {
   pins?: Pins;
   key?: string;
   isStep?: boolean;
-  logger?: Logger;
-  /** It is called before the promise rejects. A `catch` would delay the result, and so change the winner of a race. */
-  onUnfit?: (error: Error) => void;
 }
 
 function logOnce(what: string, loss: string, logger: Logger = console): void {
@@ -121,7 +120,7 @@ export class Rules {
       const second = isRepeated ? (schema["~standard"].validate(value) as Validation<T>) : undefined;
       const pinning = new Pinning(gaps, second, (problem, isCertain) => {
         if (isCertain || this.isStrict) throw unfit(problem);
-        logOnce(what, problem, reading.logger);
+        logOnce(what, problem, pins.host?.logger);
       });
       const pinned = pins.pinned(key);
       if (pinned || pins.isReplaying) {
@@ -130,12 +129,8 @@ export class Rules {
       const pin = pinning.record(this.isStrict);
       if (pin) pins.pin(key, put(pin));
       return result.value;
-    } catch (thrown) {
-      if (this.format === 1 && !(thrown instanceof Unfit)) throw thrown;
-      // A transformation that throws has refused the value, too.
-      const error = thrown instanceof Unfit ? thrown : unfit(String(thrown));
-      if (reading.isStep) unfitResults.add(error);
-      reading.onUnfit?.(error);
+    } catch (error) {
+      if (reading.isStep && error instanceof Unfit) unfitResults.add(error);
       throw error;
     }
   }

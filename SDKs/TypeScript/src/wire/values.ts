@@ -1,8 +1,7 @@
 // Values as Temporal's payloads: `json/plain`, `binary/plain`, and `binary/null` for `undefined`.
 // This is all of history format 1, and serves the SDK's own values.
 
-import { Unfit, Unstorable, UsageError } from "../errors";
-import type { Schema } from "../options";
+import { Unstorable, UsageError } from "../errors";
 import type { Payload, Payloads } from "./schema";
 
 // What a payload's encoding and lengths add to its data.
@@ -60,15 +59,6 @@ export function take(payload: Payload): unknown {
 
 export function unpack(packed: Payloads): unknown {
   return packed.payloads[0] && take(packed.payloads[0]);
-}
-
-/** `errors` collects what it throws. A `catch` would delay the result, and so change the winner of a race. */
-export async function validated<T>(value: unknown, schema: Schema<T>, what: string, errors?: WeakSet<object>): Promise<T> {
-  const result = await schema["~standard"].validate(value);
-  if (!result.issues) return result.value;
-  const error = new Unfit(`${what} does not fit its schema: ${result.issues.map((issue) => issue.message).join("; ")}`);
-  errors?.add(error);
-  throw error;
 }
 
 export function sizeOf(packed: Payloads): number {

@@ -13,8 +13,8 @@ from ..._errors import UsageError
 if sys.version_info >= (3, 14):
     import annotationlib
 
-    def signature(function: Callable[..., Any]) -> inspect.Signature:
-        return inspect.signature(function, annotation_format=annotationlib.Format.FORWARDREF)
+    def signature(function: Callable[..., Any], follow_wrapped: bool = True) -> inspect.Signature:
+        return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=annotationlib.Format.FORWARDREF)
 
     def annotations(function: Any) -> dict[str, Any]:
         try:
@@ -24,8 +24,8 @@ if sys.version_info >= (3, 14):
 
 else:
 
-    def signature(function: Callable[..., Any]) -> inspect.Signature:
-        return inspect.signature(function)
+    def signature(function: Callable[..., Any], follow_wrapped: bool = True) -> inspect.Signature:
+        return inspect.signature(function, follow_wrapped=follow_wrapped)
 
     def annotations(function: Any) -> dict[str, Any]:
         return getattr(function, "__annotations__", {})

@@ -6,7 +6,7 @@ from typing import Any
 from ..values import to_json
 from .hints import Hint
 from .records import MISSING
-from .shapes import OtherClass, Problem
+from .shapes import Problem, ValidatorBug
 
 
 class Entries:
@@ -25,7 +25,8 @@ def problem_of(error: Exception, hint: Hint) -> Problem:
     if isinstance(error, ValueError) and callable(errors := getattr(error, "errors", None)):
         first = errors()[0]
         return Problem(f"is refused by {hint}: {first['msg']}", *first["loc"])
-    return Problem(f"is refused by {hint}: {type(error).__name__}: {error}")
+    kind = Problem if isinstance(error, ValueError) else ValidatorBug
+    return kind(f"makes {hint} raise {type(error).__name__}: {error}")
 
 
 def validated(hint: Hint, data: Any, value: Any = MISSING) -> Any:
@@ -74,7 +75,7 @@ def _initialized(hint: Hint, data: Any, items: dict[str, Any], entries: Entries,
     record = hint.record
     assert record
     for problem in entries.problems.values():
-        if isinstance(problem, OtherClass) or not hint.adapter:
+        if problem.forbids_guess or not hint.adapter:
             raise problem
     if hint.adapter and not record.is_table:
         return validated(hint, data, items["root"] if record.is_root else items)

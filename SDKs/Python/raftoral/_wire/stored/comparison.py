@@ -3,15 +3,17 @@
 import functools
 from collections import defaultdict, deque
 from collections.abc import Container, Iterable, Iterator
-from datetime import datetime, time
+from datetime import date, datetime, time
 from decimal import Decimal
 from enum import Enum
 from typing import Any
+from uuid import UUID
 
 from .records import MISSING, Record, generic_origin, record_of
 from .shapes import ATOMS, Problem, is_plain
 
 _NUMBERS = (int, float, Decimal)
+_SIMPLE = frozenset({float, Decimal, UUID, date, bytes})
 _COLLECTIONS = (list, tuple, set, frozenset, deque)
 
 
@@ -37,6 +39,8 @@ def _zone(value: datetime | time) -> object:
 def compare(value: Any, read: Any, converted: Container[int], is_strict: bool) -> None:
     """Raises the first loss. `converted` has the ids of what the hint has made of JSON's types, which is no loss."""
     cls, other = type(value), type(read)
+    if cls is other and cls in _SIMPLE and value == read:
+        return
     if cls is not other and generic_origin(cls) is not generic_origin(other):
         if read is MISSING:
             raise Problem("is not stored")
@@ -84,7 +88,7 @@ def _parts(value: Any, read: Any, converted: Container[int]) -> Iterable[tuple[o
     if isinstance(value, float | Decimal | complex) and str(value) == str(read):
         return ()
     has_equality = any("__eq__" in vars(base) for base in type(value).__mro__[:-1]) or not hasattr(value, "__dict__")
-    is_equal = value is read or (value == read if has_equality else vars(value) == vars(read))
+    is_equal: Any = value is read or (value == read if has_equality else vars(value) == vars(read))
     # Arrays compare item by item.
     if not (is_equal.all() if hasattr(is_equal, "all") else is_equal):
         raise Problem("comes back as another value")

@@ -93,6 +93,11 @@ class Hint:
         return frozenset(member.cls for member in self.bare_members if member.cls)
 
     @functools.cached_property
+    def atoms(self) -> frozenset[type]:
+        """The scalars of JSON that fit without a check."""
+        return frozenset(member.cls for member in self.members) & (JSON_TYPES - {list, dict})
+
+    @functools.cached_property
     def constrained(self) -> list["Hint"]:
         return [member for member in self.members if member.origin is Annotated]
 

@@ -71,6 +71,10 @@ def _loss(value: object, read: object, reader: Reader) -> Problem | None:
     return None
 
 
+def _malformed(error: Exception) -> Problem:
+    return Problem(f"or its metadata cannot be read ({type(error).__name__}: {error})")
+
+
 def _read(reader: Reader, data: Any, root: int, hint: Hint) -> Any:
     try:
         return reader.read(data, root, hint)
@@ -78,7 +82,7 @@ def _read(reader: Reader, data: Any, root: int, hint: Hint) -> Any:
         raise
     except Exception as error:
         # The notes come from outside, and need not fit their data.
-        raise problem_of(error, hint) from error
+        raise _malformed(error) from error
 
 
 def _with_forms(data: Any, forms: list[Any]) -> Any:
@@ -98,10 +102,13 @@ def _with_forms(data: Any, forms: list[Any]) -> Any:
 
 
 def read(text: bytes, noted: bytes, hint: Hint, is_strict: bool, is_own: bool = False) -> tuple[Any, Reader]:
-    try:
-        if not noted and not hint.is_any and hint.reads_json:
-            reader = Reader({}, is_strict)
+    if not noted and not hint.is_any and hint.reads_json:
+        reader = Reader({}, is_strict)
+        try:
             return reader.conversion(hint.adapter.validate_json(text, by_name=True), PLAIN), reader
+        except Exception as error:  # noqa: BLE001
+            raise problem_of(error, hint) from None
+    try:
         data, notes = json.loads(text), json.loads(noted) if noted else {}
         if "forms" in notes and "shapes" not in notes:
             writer = Writer(has_text_bytes=False)
@@ -110,8 +117,6 @@ def read(text: bytes, noted: bytes, hint: Hint, is_strict: bool, is_own: bool = 
         if not is_own:
             notes.pop("hint", None)
         reader = Reader(notes, is_strict)
-    except UsageError:
-        raise
-    except Exception as error:  # noqa: BLE001
-        raise problem_of(error, hint) from None
+    except Exception as error:
+        raise _malformed(error) from error
     return _read(reader, data, notes.get("root", PLAIN), hint), reader

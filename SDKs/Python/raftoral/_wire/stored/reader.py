@@ -10,7 +10,7 @@ from typing import Any
 from .building import Entries, build, validated
 from .hints import ANY, Hint, hint_of
 from .records import MISSING, lineage
-from .shapes import ATOMS, BINARY, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, OtherClass, Problem, Shape, spread
+from .shapes import BINARY, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, OtherClass, Problem, Shape, spread
 
 _PLAIN_SHAPES: dict[type, Shape] = {list: ("list", [PLAIN]), dict: ("dict", [PLAIN], [PLAIN])}
 
@@ -56,7 +56,7 @@ class Reader:
         try:
             value = self.unconstrained(data, index, hint)
         except Problem as problem:
-            if isinstance(problem, OtherClass):
+            if problem.forbids_guess:
                 raise
         if value is not MISSING and not hint.adapter:
             return value
@@ -71,6 +71,8 @@ class Reader:
                 return data
             if type(data) not in _PLAIN_SHAPES:
                 return self.scalar(data, data, index, hint)
+            if type(data) is list and hint.cls is list and set(map(type, data)) <= hint.part(0).atoms:
+                return data
         kind, *details = shape = self.table[index] if index else _PLAIN_SHAPES[type(data)]
         if kind in SCALARS:
             value = SCALARS[kind][1](data, *details)
@@ -135,7 +137,7 @@ class Reader:
             try:
                 return self.best(members, lambda member: read(data, shape, member))
             except Problem as problem:
-                if isinstance(problem, OtherClass) or len(members) == len(hint.bare_members) - (type(None) in hint.classes):
+                if problem.forbids_guess or len(members) == len(hint.bare_members) - (type(None) in hint.classes):
                     raise
         if hint.admits_any:
             bare = ("list", shape[1]) if kinds is SEQUENCES else ("dict", *shape[1:3])
@@ -182,7 +184,7 @@ class Reader:
         members += [hint_of(type(option)) for option in hint.literals if isinstance(option, Enum)]
         for name in names:
             same = [member for member in members if lineage(member.cls)[0] == name]
-            # A module has another name when it is the main program, or after a move.
+            # The class may have moved to another module.
             moved = same or [one for one in members if lineage(one.cls)[0].partition(":")[2] == name.partition(":")[2]]
             moved = moved or [member for member in members if _short(lineage(member.cls)[0]) == _short(name)]
             if len({lineage(member.cls)[0] for member in moved}) > 1:
@@ -191,8 +193,8 @@ class Reader:
                 try:
                     value = self.of_class(data, shape, moved, bool(same) or self.is_declared)
                 except Problem as problem:
-                    is_union = len(hint.classes - {type(None)}) > 1
-                    raise OtherClass(problem.reason, *problem.path) if is_union else problem from None
+                    problem.forbids_guess |= len(hint.classes - {type(None)}) > 1
+                    raise
                 if isinstance(value, Enum) and type(value) not in hint.classes and value not in hint.literals:
                     raise Problem(f"is not one of {hint}")
                 return value if name == names[0] else self.conversion(value, index)
@@ -209,7 +211,8 @@ class Reader:
                 try:
                     readings.append(self.of_class(data, shape, [member], False))
                 except Problem as found:
-                    problem = OtherClass(found.reason, *found.path) if rivals else found
+                    problem = found
+                    problem.forbids_guess |= bool(rivals)
         if len(readings) == 1:
             return readings[0]
         if readings and self.is_declared:
@@ -259,7 +262,7 @@ class Reader:
             field = hints.get(name, ANY if record.allows_extras else None)
             if field is None:
                 entries.unknown[key] = part
-            elif not index and self.is_checked and type(part) in ATOMS and type(part) in field.classes:
+            elif not index and type(part) in field.atoms:
                 entries.exact[name] = part
             else:
                 self.field(entries, name, part, index, field, hint)

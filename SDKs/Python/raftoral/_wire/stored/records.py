@@ -2,6 +2,8 @@
 
 import dataclasses
 import functools
+import pathlib
+import sys
 import typing
 from collections.abc import Callable
 from typing import Annotated, Any, NamedTuple
@@ -21,6 +23,8 @@ class Field(NamedTuple):
     factory: Callable[..., Any] | None
     aliases: tuple[str, ...] = ()
     is_excluded: bool = False
+    # An alias under which pydantic writes the field, but does not read it.
+    output_alias: str | None = None
 
     @property
     def is_required(self) -> bool:
@@ -33,7 +37,8 @@ def _pydantic_field(info: Any, hint: Any) -> Field:
     if extras := [*info.metadata, *filter(None, [info.discriminator])]:
         hint = Annotated[hint, *extras]
     default = MISSING if info.is_required() or info.default_factory else info.default
-    return Field(hint, default, info.default_factory, tuple(filter(None, aliases)), bool(info.exclude))
+    output_alias = None if aliases[0] in aliases[1:] else aliases[0]
+    return Field(hint, default, info.default_factory, tuple(filter(None, aliases)), bool(info.exclude), output_alias)
 
 
 def class_hints(cls: type) -> dict[str, Any]:
@@ -42,6 +47,14 @@ def class_hints(cls: type) -> dict[str, Any]:
         return typing.get_type_hints(cls, localns=names, include_extras=True)
     except (NameError, AttributeError, TypeError):
         return {}
+
+
+def _module_name(cls: type) -> str:
+    """The main program has the name under which another process imports it."""
+    if cls.__module__ not in ("__main__", "__mp_main__"):
+        return cls.__module__
+    module = sys.modules[cls.__module__]
+    return module.__spec__.name if module.__spec__ else pathlib.Path(getattr(module, "__file__", None) or "__main__").stem
 
 
 def generic_origin(cls: type) -> type:
@@ -53,7 +66,7 @@ def generic_origin(cls: type) -> type:
 def lineage(cls: type) -> tuple[str, ...]:
     """The names of a class and of its bases. They are only compared with the classes of a hint, and never imported."""
     bases = [base for base in cls.__mro__[1:] if base.__module__ not in ("builtins", "typing", "abc", "enum", "pydantic.main")]
-    return tuple(dict.fromkeys(f"{one.__module__}:{one.__qualname__}" for one in map(generic_origin, (cls, *bases))))
+    return tuple(dict.fromkeys(f"{_module_name(one)}:{one.__qualname__}" for one in map(generic_origin, (cls, *bases))))
 
 
 class Record:
@@ -72,6 +85,7 @@ class Record:
         self.has_unchecked_rules = not self.is_pydantic and hasattr(cls, "__pydantic_config__")
         self.fields = self._fields()
         self.excluded = [name for name, field in self.fields.items() if field.is_excluded]
+        self.output_aliases = {name: field.output_alias for name, field in self.fields.items() if field.output_alias}
         self.name_of = {alias: name for name, field in self.fields.items() for alias in field.aliases}
         self.name_of.update((name, name) for name in self.fields)
         # Its own code may derive state beside the fields.

@@ -93,6 +93,9 @@ def is_plain(value: Any) -> bool:
 class Problem(Exception):
     """Something is wrong with a part of a value. Each container adds to the path. It quotes no value, because logs show it."""
 
+    # Pydantic must not try the data instead, because it could take another member of a union.
+    forbids_guess = False
+
     def __init__(self, reason: str, *path: object) -> None:
         self.reason, self.path = reason, path
 
@@ -105,5 +108,11 @@ class Problem(Exception):
         return f"value{''.join(steps)} {self.reason}"
 
 
+class ValidatorBug(Problem):
+    """A validator has raised something else than a refusal. The value may be right, so no signal is set aside for it."""
+
+
 class OtherClass(Problem):
-    """The stored class cannot be made. Pydantic must not try the data, because it could take another member of a union."""
+    """The hint lacks the stored class."""
+
+    forbids_guess = True

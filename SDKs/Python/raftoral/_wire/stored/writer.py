@@ -134,6 +134,8 @@ class Writer:
         return {"base64": base64.b64encode(value).decode()}, self.shape(kind, BINARY)
 
     def sequence(self, kind: str, value: Any, given: Any) -> Written:
+        if kind == "list" and set(map(type, value)) <= ATOMS and given in (MISSING, value):
+            return value, PLAIN
         if given is MISSING:
             given = [MISSING] * len(value)
         elif type(given) is not list or len(given) != len(value):
@@ -209,6 +211,9 @@ class Writer:
                 raise _Custom
             check_secret(value, data)
             return data, self.shape("object", self.named(record.cls), PLAIN)
+        if record.output_aliases:
+            # A reader of format 1 would miss these fields, and take their defaults.
+            entries = entries | {name: entries[alias] for name, alias in record.output_aliases.items() if alias in entries}
         written, shapes, unset = dict(entries), [], []
         given_names = record.given_names(value) if record.is_model else record.fields
         for position, (key, part) in enumerate(entries.items()):

@@ -22,6 +22,7 @@ from ._wire import values
 from ._wire.messages import Duration, duration, seconds
 from ._wire.rules import Rules
 from ._wire.settings import ConnectOptions, Settings, check_names
+from ._wire.stored.annotations import signature
 from ._worker.worker import ServeOptions, Worker
 
 P = ParamSpec("P")
@@ -71,7 +72,10 @@ class Function(Generic[P, R_co]):
         return changed
 
     async def start(self, /, *args: P.args, **kwargs: P.kwargs) -> Handle[R_co]:
-        """Returns once the run is stored. If its id exists, it returns that run instead, and the arguments are ignored."""
+        """Returns once the run is stored. If its id exists, it returns that run instead, and the arguments are ignored.
+
+        Raises `UsageError` if the id is that of another function.
+        """
         return await start(self._app._connected(), self, pack_input(self, args, kwargs))
 
     def handle(self, id: str) -> Handle[R_co]:
@@ -135,7 +139,7 @@ class App:
         if body is None:
             return functools.partial(self.function, name=name, schedule=schedule)
         name = name or body.__name__
-        kinds = {one.kind for one in inspect.signature(body).parameters.values()}
+        kinds = {one.kind for one in signature(body).parameters.values()}
         if (
             not inspect.iscoroutinefunction(body)
             or not kinds

@@ -1,11 +1,11 @@
 """Compensations that run when a block fails or is cancelled."""
 
 import asyncio
-import inspect
 from collections.abc import Callable
 from typing import Any, ParamSpec, Unpack
 
 from .._errors import Failed, business_failure
+from .._wire.stored.annotations import signature
 from .internals import running_loop
 from .loop import current_task, scopes
 from .operations import Compensation, Step, StepOptions
@@ -24,7 +24,7 @@ def _takes_result(body: Callable[..., object]) -> bool:
     """The mistake would otherwise show only after the step has acted."""
     try:
         # A decorator may supply further arguments.
-        inspect.signature(body, follow_wrapped=False).bind(None)
+        signature(body, follow_wrapped=False).bind(None)
     except TypeError:
         return False
     except ValueError:

@@ -4,8 +4,9 @@ A cancelled scope cancels its tasks in each iteration of the loop, until they ha
 the run would never be blocked. The scope also visits its tasks in the order of their addresses, which no replay repeats.
 """
 
-import asyncio
 import collections
+
+from .handles import Handle
 
 # How often a scope repeats at once after an event. Later repetitions wait until the other callbacks have run.
 _PROMPT_COUNT = 10
@@ -14,12 +15,12 @@ _IDLE_COUNT = 5
 
 
 class CancelScopes:
-    def __init__(self, ready: collections.deque[asyncio.Handle]) -> None:
+    def __init__(self, ready: collections.deque[Handle]) -> None:
         self.ready = ready
         self.counts: collections.Counter[object] = collections.Counter()
-        self.resting: list[asyncio.Handle] = []
+        self.resting: list[Handle] = []
         # The callbacks of the tasks that a scope has just cancelled, by the tasks' serials.
-        self.wakeups: dict[int, list[asyncio.Handle]] = {}
+        self.wakeups: dict[int, list[Handle]] = {}
         self.idle_count = self.progress = 0
 
     def begin_event(self) -> None:
@@ -32,7 +33,7 @@ class CancelScopes:
         while len(self.ready) > ready_count:
             self.wakeups.setdefault(serial, []).insert(0, self.ready.pop())
 
-    def repeat(self, callback: object, handle: asyncio.Handle) -> None:
+    def repeat(self, callback: object, handle: Handle) -> None:
         for serial in sorted(self.wakeups):
             self.ready.extend(self.wakeups.pop(serial))
         self.counts[callback] += 1

@@ -27,7 +27,7 @@ _PRIMITIVES = asyncio.Lock, asyncio.Semaphore, asyncio.Event, asyncio.Condition,
 def check() -> None:
     """Raises `UsageError` on a Python that lacks one of the parts."""
     try:
-        operator.attrgetter(*_SELF_CANCELLERS, "Handle._run", "futures._set_result_unless_cancelled", "Lock._loop")(asyncio)
+        operator.attrgetter(*_SELF_CANCELLERS, "futures._set_result_unless_cancelled", "Lock._loop")(asyncio)
         operator.attrgetter("_errors")(asyncio.TaskGroup())
         operator.attrgetter("f_code.co_qualname")(frame_at())
     except AttributeError as error:
@@ -35,11 +35,6 @@ def check() -> None:
             f"durable functions cannot run on Python {sys.version.split()[0]}: {error}. "
             "Upgrade the package raftoral, or use an earlier Python"
         ) from None
-
-
-def run_handle(handle: asyncio.Handle) -> None:
-    if not handle.cancelled():
-        handle._run()
 
 
 def _module(frame: FrameType) -> str:
@@ -126,7 +121,7 @@ def line_of(frame: FrameType) -> str:
 def calling_line() -> str:
     """Such as ` at shop.py:12`. It is empty in a task that has no code of the user."""
     frame: FrameType | None = frame_at(1)
-    while frame and frame.f_code is not run_handle.__code__:
+    while frame and frame.f_code.co_qualname != "RunLoop.drain":
         if is_of_user(frame):
             return line_of(frame)
         frame = frame.f_back

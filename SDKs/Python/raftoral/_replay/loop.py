@@ -13,6 +13,7 @@ from typing import Any, NoReturn
 from .._errors import UsageError
 from . import internals
 from .cancel_scopes import CancelScopes
+from .handles import Handle
 from .internals import frame_at, running_loop, set_running_loop
 
 # Callbacks between two events. A function that needs more waits in a busy loop.
@@ -25,6 +26,7 @@ WAKE_REMEDY = (
     "the function waits for something outside its run, such as a shared lock, an event or a thread, which no replay repeats. "
     "Create locks and events within the function, or use shared ones only within a step. To wake a run, send it a signal"
 )
+_EXIT_REMEDY = "a function cannot exit its worker: raise Failed to end the run"
 IO_REMEDY = "a durable function runs again after a restart, so it must do no I/O itself: move this into a step"
 
 # The sagas and the update within which the code runs.
@@ -114,7 +116,7 @@ class RunLoop(_Base):  # type: ignore[misc]
     feeder: int | None = None
 
     def __init__(self, workflow_id: str) -> None:
-        self.ready: collections.deque[asyncio.Handle] = collections.deque()
+        self.ready: collections.deque[Handle] = collections.deque()
         # asyncio keeps the tasks of all runs in one set, so their hashes have to differ.
         self.serials = itertools.count(zlib.crc32(workflow_id.encode()))
         self.tasks: dict[Task, None] = {}
@@ -136,9 +138,6 @@ class RunLoop(_Base):  # type: ignore[misc]
         set_running_loop(self)
         try:
             self.drain()
-        except SystemExit as error:
-            mistake = UsageError("a function cannot exit its worker: raise Failed to end the run")
-            self.mistake = self.mistake or mistake.with_traceback(error.__traceback__)
         finally:
             set_running_loop(self.outer)
         if self.mistake and not self.is_evicted:
@@ -162,7 +161,15 @@ class RunLoop(_Base):  # type: ignore[misc]
                 return
             callback_count += len(ready)
             for _ in range(len(ready)):
-                internals.run_handle(ready.popleft())
+                try:
+                    if not (handle := ready.popleft()).is_cancelled:
+                        handle.context.run(handle.callback, *handle.args)
+                except KeyboardInterrupt:
+                    raise
+                except SystemExit as error:
+                    self.mistake = self.mistake or UsageError(_EXIT_REMEDY).with_traceback(error.__traceback__)
+                except BaseException as error:  # noqa: BLE001
+                    self.mistake = self.mistake or error
         ready.clear()
         self.mistake = UsageError("the function is in a loop that waits for nothing: await a signal, an event or a sleep")
 
@@ -208,7 +215,7 @@ class RunLoop(_Base):  # type: ignore[misc]
         self.stall(UsageError(message))
 
     def check_waker(self) -> None:
-        if running_loop() is not self and self.feeder != threading.get_ident():
+        if self.feeder != threading.get_ident() and running_loop() is not self:
             self.refuse_wakeup()
 
     def refuse_wakeup(self) -> None:
@@ -246,10 +253,8 @@ class RunLoop(_Base):  # type: ignore[misc]
             current_task().reads_queue |= kind == "queue"
         return Future(self)
 
-    def call_soon(
-        self, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None
-    ) -> asyncio.Handle:
-        handle = asyncio.Handle(callback, args, self, context)
+    def call_soon(self, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None) -> Handle:
+        handle = Handle(callback, args, context)
         self.check_waker()
         if internals.repeats_cancellation(callback):
             self.use_cancel_scopes().repeat(callback, handle)
@@ -259,16 +264,14 @@ class RunLoop(_Base):  # type: ignore[misc]
 
     def call_soon_threadsafe(
         self, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None
-    ) -> asyncio.Handle:
+    ) -> Handle:
         if running_loop() is self:
             self.refuse(THREAD_REMEDY)
         self.refuse_wakeup()
-        return asyncio.Handle(callback, args, self, context)
+        return Handle(callback, args, context)
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
-        """The garbage collector also reports here, at times that no replay repeats."""
-        if "handle" in context:
-            self.mistake = self.mistake or context.get("exception")
+        """Only the garbage collector reports here, at times that no replay repeats."""
 
     def get_debug(self) -> bool:
         """Each new future asks for it, which is the only call that precedes a thread of anyio."""

@@ -34,12 +34,15 @@ class StepOptions(NamedTuple):
 
 
 @functools.lru_cache(maxsize=1_000)
-def _schedule(name: str, options: StepOptions, queue: str, lease: float, on_max_attempts: str | None) -> pb.Command:
+def _schedule(
+    name: str, options: StepOptions, queue: str, lease: float, on_max_attempts: str | None, is_timed_by_worker: bool
+) -> pb.Command:
+    choices = [f"RaftoralOnMaxAttempts:{on_max_attempts}"] if on_max_attempts else []
     retry = {
         "initial_interval": duration(options.backoff),
         "maximum_interval": duration(max(options.backoff, options.backoff_max)),
         "maximum_attempts": options.attempts,
-        "non_retryable_error_types": [f"RaftoralOnMaxAttempts:{on_max_attempts}"] if on_max_attempts else [],
+        "non_retryable_error_types": [*choices, "RaftoralOnTimeout:wait"] if is_timed_by_worker else choices,
     }
     return command(
         "schedule_activity_task", task_queue={"name": options.queue or queue}, retry_policy=retry,
@@ -67,10 +70,10 @@ class Activity(Operation):
         return self.options.on_max_attempts or self.run.function._app._on_max_attempts
 
     def describe(
-        self, completion: pb.RespondWorkflowTaskCompletedRequest, lease: float
+        self, completion: pb.RespondWorkflowTaskCompletedRequest, lease: float, is_timed_by_worker: bool = False
     ) -> pb.ScheduleActivityTaskCommandAttributes:
         added = completion.commands.add()
-        added.CopyFrom(_schedule(self.name, self.options, self.run.queue, lease, self.on_max_attempts))
+        added.CopyFrom(_schedule(self.name, self.options, self.run.queue, lease, self.on_max_attempts, is_timed_by_worker))
         attributes = added.schedule_activity_task_command_attributes
         attributes.activity_id = self.id
         if self.run.header:
@@ -122,9 +125,7 @@ class Step(Activity):
         super().end(result, error)
 
     def write(self, completion: pb.RespondWorkflowTaskCompletedRequest) -> None:
-        attributes = self.describe(completion, self.run.host.lease)
-        if self.is_bound or self.run.rules.format > 1:
-            attributes.retry_policy.non_retryable_error_types.append("RaftoralOnTimeout:wait")
+        attributes = self.describe(completion, self.run.host.lease, self.is_bound or self.run.rules.format > 1)
         attributes.request_eager_execution = self.is_eager
         attributes.input.payloads[0].data = self.ticket = _tickets.randbytes(8)
         if self.compensation and self.compensation.undone:

@@ -172,7 +172,8 @@ class Run(RunState):
         try:
             result = self.rules.pack(self.main.result(), self.result_hint, f"the result of {self.function.name}")
             self.host.check_payload(result, "the result")
-            closing = command("complete_workflow_execution", result=result)
+            closing = pb.Command(command_type=pb.COMMAND_TYPE_COMPLETE_WORKFLOW_EXECUTION)
+            closing.complete_workflow_execution_command_attributes.result.CopyFrom(result)
         except asyncio.CancelledError as error:
             if not self.is_cancel_requested:
                 raise UsageError("the function has awaited a task that it had cancelled: catch that CancelledError") from error

@@ -52,7 +52,9 @@ class Runs:
     def new_run(self, execution: pb.WorkflowExecution) -> Run:
         run = Run(self.worker, execution.workflow_id)
         run_id = execution.run_id
-        run.room = self.rooms.setdefault(run_id, run.room)
+        # Our own server also counts the results of other copies and workers.
+        if not self.worker.client.limits.pauses_steps:
+            run.room = self.rooms.setdefault(run_id, run.room)
         run.report_wakeup = lambda woken: self.worker.loop.call_soon_threadsafe(self.report_wakeup, run_id, woken)
         return run
 

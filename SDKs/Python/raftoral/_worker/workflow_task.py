@@ -82,7 +82,9 @@ class WorkflowTask:
                 raise RuntimeError("the history has a gap, as it can after a restore; the next attempt reads it again")
             self.entry.byte_count = events[-1].workflow_task_started_event_attributes.history_size_bytes
             feed(run, events)
-            run.room.learn(self.entry.byte_count, is_exact=not any(one.is_work for one in run.recorded.values()))
+            run.room.learn(
+                self.entry.byte_count, is_exact=not run.recorded or not any(one.is_work for one in run.recorded.values())
+            )
             completion = self.completion(run)
         except KeyboardInterrupt:
             raise
@@ -124,7 +126,7 @@ class WorkflowTask:
             if withdrawal := operation.withdrawal():
                 commands.append(withdrawal)
                 self.withdrawn.append(run.unwanted.pop(operation.id))
-        open_count = sum(one.is_work for one in run.recorded.values())
+        open_count = sum(one.is_work for one in run.recorded.values()) if run.recorded else 0
         can_pause = self.worker.client.limits.pauses_steps
         for operation in list(run.unsent.values()):
             if operation.is_work and open_count >= OPEN_WORK_COUNT_MAX:

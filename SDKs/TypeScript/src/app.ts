@@ -13,15 +13,6 @@ import { milliseconds } from "./wire/durations";
 import { CONNECT_OPTIONS, checkNames, Settings } from "./wire/settings";
 import { SERVE_OPTIONS, Worker } from "./worker/worker";
 
-/** Other tools read the first of six fields as seconds. Here the last is the year, and "any year" is hardly meant. */
-function scheduleDoubt(name: string, schedule: unknown): string | undefined {
-  if (!/^\s*((CRON_)?TZ=\S+\s+)?([^\s=#]+\s+){5}(?!\d{4})[^\s#]+\s*(#|$)/.test(String(schedule))) return undefined;
-  return (
-    `the schedule "${schedule}" of ${name} has 6 fields, so it begins with the minute and ends with the year: ` +
-    "write 5 fields from the minute on, or 7 from the second on"
-  );
-}
-
 /** Gives a signal a type, or a schema that checks its value. */
 export function signal<T = void>(name: string): Signal<Stored<T>, T>;
 export function signal<T, Input>(name: string, schema: Schema<T, Input>): Signal<T, Input>;
@@ -89,8 +80,6 @@ export class App {
     checkNames(options, ["schema", "schedule"]);
     if (!name || typeof body !== "function") throw new UsageError('write app.function("name", async (ctx, input) => …)');
     if (this.definitions.has(name)) throw new UsageError(`the app '${this.queue}' has two functions '${name}': rename one`);
-    const doubt = scheduleDoubt(name, options.schedule);
-    if (doubt && this.isStrict) throw new UsageError(doubt);
     this.definitions.set(name, new Definition(this, name, this.queue, body, options));
     return this.definition(name);
   }
@@ -110,10 +99,6 @@ export class App {
   async serve(address?: string | readonly string[], options: ServeOptions = {}): Promise<Connection> {
     checkNames(options, SERVE_OPTIONS);
     const client = new Client(new Settings(address, options));
-    for (const { name, declared } of this.definitions.values()) {
-      const doubt = scheduleDoubt(name, declared.schedule);
-      if (doubt) client.settings.logger.warn(doubt);
-    }
     return this.open(client, new Worker(this, client, options));
   }
 

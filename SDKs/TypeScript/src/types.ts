@@ -91,7 +91,10 @@ export interface DurableFunction<A extends unknown[], R> {
   readonly name: string;
   /** Options stand apart from arguments. They also hold for `Context.child`. */
   options<T>(options: StartOptions<T>): DurableFunction<A, R>;
-  /** Returns once the run is stored. If its id exists, it returns that run instead, and the arguments are ignored. */
+  /**
+   * Returns once the run is stored. If its id exists, it returns that run instead, and the arguments are ignored.
+   * Throws `UsageError` if the id is that of another function.
+   */
   start(...args: A): Promise<Handle<R>>;
   /** The run with this id, which any process may have started. It makes no call. */
   handle(id: string): Handle<R>;
@@ -102,6 +105,7 @@ export type Status = "running" | "completed" | "failed" | "cancelled" | "termina
 export interface Chunk {
   /** `restart`: drop the step's earlier values. `truncated`: the history has no room for further ones. */
   kind: "value" | "restart" | "truncated";
+  /** Ids repeat after continue-as-new, so it ends with `@2` in the second run that a reader sees, and so on. */
   step: string;
   value: unknown;
   cursor: string;

@@ -27,6 +27,8 @@ export abstract class Scheduler {
   onDisturbed?: (error: Error) => void;
   protected isActive = false;
   private isReadOnly = false;
+  /** All rejections share it, because each new error would walk the promises of a retrying loop for its stack. */
+  private rejection?: Error;
   private rejectionCount = 0;
   private readonly chores: { isDue: () => boolean; act: () => void }[] = [];
 
@@ -152,10 +154,10 @@ export abstract class Scheduler {
     if (++this.rejectionCount > REJECTION_COUNT_MAX) return new Promise(ignore);
     if (this.mayBeInStep()) this.checkAccess();
     // A throw could reach the run that has released a shared limiter. A rejection frees the limiter for the next one.
-    const error = this.intrusion();
+    this.rejection ??= this.intrusion();
     return new Promise((_, reject) =>
       isolated(() => {
-        reject(error);
+        reject(this.rejection);
         return blocked();
       }),
     );

@@ -1,0 +1,33 @@
+"""Changed TypeScript code continues rightly, or stalls. Tests/TypeScript has the generator, and the tests of single rules."""
+
+import json
+import subprocess
+
+from functions.sites import IS_LONG, needs_raftoral, node_command
+from support.nodes import PATIENCE
+from support.reference_data import REPOSITORY
+
+FOLDER = REPOSITORY / "Tests/TypeScript"
+SCALE = 50 if IS_LONG else 1
+
+
+def output(folder, *command):
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=4 * SCALE * PATIENCE, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def test_an_edit_that_is_deployed_at_any_task_continues_rightly_or_stalls(tmp_path):
+    report = json.loads(output(tmp_path, *node_command(), FOLDER / "changes.js", json.dumps({"first": 0, "count": 60 * SCALE})))
+    print(report)
+    assert report["faults"] == [] and report["stalled"] and report["continued"]
+
+
+@needs_raftoral
+def test_the_single_rules_hold(program, processes, address, tmp_path, monkeypatch):
+    for words in ["create", "acme"], ["create", "small"], ["update", "small", "--max-history-bytes", 1 << 20]:
+        code, _, error = processes.run("namespace", *words, "--address", address)
+        assert code == 0, error
+    monkeypatch.setenv("PATH", str(program.parent), prepend=":")
+    monkeypatch.setenv("RAFTORAL_ADDRESS", address)
+    assert "# fail 0" in output(tmp_path, *node_command(), "--test-reporter=tap", FOLDER / "replay.test.js")

@@ -1,0 +1,14 @@
+"""Runs are isolated, on each runtime of TypeScript. Tests/TypeScript/isolation.js generates the functions."""
+
+import json
+
+from functions.sites import command_of, needs_raftoral
+from functions.test_generated_typescript import SCALE, output
+
+
+@needs_raftoral
+def test_a_function_gives_one_ledger_alone_among_bad_neighbours_and_with_any_cache(address, tmp_path):
+    options = json.dumps({"address": address, "first": 0, "count": 2 * SCALE})
+    report = json.loads(output(tmp_path, *command_of("typescript", "isolation"), options))
+    print(report)
+    assert report["faults"] == [] and report["entries"] and report["neighbours"]

@@ -1,0 +1,119 @@
+// The history of one run in memory. The SDK's own code performs its workflow tasks, and a test chooses each further event.
+
+const { dirname, join } = require("node:path");
+
+const internal = (path) => require(join(dirname(require.resolve("raftoral")), path));
+const { decode, encode } = internal("wire/protobuf");
+const { EventType } = internal("wire/schema");
+const { pack, unpack } = internal("wire/values");
+const { Runs } = internal("worker/runs");
+
+const EXECUTION = { workflowId: "run", runId: "5f0c7a52-93a1-4d0e-8a57-0c2f6f1b7e11" };
+const LIMITS = { historyEvents: 51_200, historyBytes: 50 << 20, pausesSteps: true };
+const EVENTS_OF_COMMANDS = {
+  scheduleActivityTask: "activityTaskScheduled",
+  startTimer: "timerStarted",
+  cancelTimer: "timerCanceled",
+  recordMarker: "markerRecorded",
+  completeWorkflowExecution: "workflowExecutionCompleted",
+};
+const message = (name, fields) => decode(name, encode(name, fields));
+const NOTHING = message("RespondWorkflowTaskCompletedResponse", {});
+const logger = { debug() {}, info() {}, warn() {}, error() {} };
+
+/** As `raftoral export` writes a field. */
+function exported(name, value) {
+  if (Buffer.isBuffer(this[name])) return this[name].toString("base64");
+  if (name === "startToFireTimeout") return `${value.seconds + value.nanos / 1e9}s`;
+  return name === "eventType" ? `EVENT_TYPE_${EventType[value]}` : value;
+}
+
+class OneRun {
+  /** `events` is the beginning of another history. */
+  constructor(events = []) {
+    this.events = [...events];
+    const names = { workflowType: { name: "main" }, taskQueue: { name: "queue" }, originalExecutionRunId: EXECUTION.runId };
+    if (!events.length) this.add("workflowExecutionStarted", names);
+  }
+
+  add(kind, attributes = {}, userMetadata = undefined) {
+    const eventType = EventType[kind.replace(/[A-Z]/g, "_$&").toUpperCase()];
+    const eventId = this.events.length + 1;
+    this.events.push(message("HistoryEvent", { eventId, eventType, userMetadata, [`${kind}EventAttributes`]: attributes }));
+  }
+
+  all(kind) {
+    const field = `${kind}EventAttributes`;
+    return this.events.filter((event) => Object.hasOwn(event, field)).map((event) => ({ ...event[field], id: event.eventId }));
+  }
+
+  openSteps() {
+    const ended = this.all("activityTaskCompleted").map((event) => event.scheduledEventId);
+    return this.all("activityTaskScheduled").filter(({ id }) => !ended.includes(id));
+  }
+
+  openTimers() {
+    const ended = [...this.all("timerFired"), ...this.all("timerCanceled")].map((event) => event.startedEventId);
+    return this.all("timerStarted").filter(({ id }) => !ended.includes(id));
+  }
+
+  isClosed() {
+    return this.events.at(-1).eventType === EventType.WORKFLOW_EXECUTION_COMPLETED;
+  }
+
+  complete(step, result) {
+    this.add("activityTaskCompleted", { scheduledEventId: step.id, result: pack(result) });
+  }
+
+  signal(signalName, value) {
+    this.add("workflowExecutionSignaled", { signalName, input: pack(value) });
+  }
+
+  export() {
+    return JSON.stringify({ history: { events: this.events } }, exported);
+  }
+
+  /** Starts a worker, which has an empty cache. */
+  deploy(app) {
+    const send = async (_, completion) => {
+      setImmediate(this.endTask, { completion });
+      return NOTHING;
+    };
+    const same = (_, request) => request;
+    const client = { limits: LIMITS, settings: {}, encode: same, seal: same, channel: { send }, ask: async () => {} };
+    const steps = { reservedCount: 0, reserve: () => false, withdraw() {} };
+    const report = (_, stall) => setImmediate(this.endTask, { stall });
+    this.runs = new Runs({ app, client, steps, report, logger, options: {}, checked: (packed) => packed });
+  }
+
+  /** One workflow task. Returns its `stall`, or the `answer` to the query "seen". */
+  async task() {
+    const previousStartedEventId = this.all("workflowTaskStarted").at(-1)?.id ?? 0;
+    this.add("workflowTaskScheduled");
+    this.add("workflowTaskStarted");
+    const ids = { workflowExecution: EXECUTION, previousStartedEventId, startedEventId: this.events.length };
+    const task = message("PollWorkflowTaskQueueResponse", { ...ids, queries: { seen: { queryType: "seen" } } });
+    task.history = { events: this.events.slice(this.runs.cache.entries.size ? previousStartedEventId : 0) };
+    const { stall, completion } = await new Promise((resolve) => {
+      this.endTask = resolve;
+      this.runs.take(task, Infinity);
+    });
+    if (stall) {
+      this.events.length -= 2;
+      return { stall };
+    }
+    this.add("workflowTaskCompleted", { sdkMetadata: completion.sdkMetadata });
+    for (const command of completion.commands) {
+      const field = Object.keys(command).find((name) => name.endsWith("CommandAttributes"));
+      const startedEventId = this.openTimers().find(({ timerId }) => timerId === command[field].timerId)?.id;
+      this.add(
+        EVENTS_OF_COMMANDS[field.replace("CommandAttributes", "")],
+        { ...command[field], startedEventId },
+        command.userMetadata,
+      );
+    }
+    return { answer: unpack(completion.queryResults.seen.answer) };
+  }
+}
+
+module.exports = { OneRun };

@@ -180,7 +180,8 @@ export class Channel {
     for (const link of this.links) if (link.hasRoom()) return link;
     if (this.links.some((link) => !link.isOpen)) this.changeNode();
     if (this.links.length >= LINK_COUNT_MAX) return undefined;
-    const Kind = this.settings.transport === "builtin" ? FrameLink : LibraryLink;
+    // Bun's `node:http2` drops the open calls at a GOAWAY, and with them the tasks that polls are about to bring.
+    const Kind = this.settings.transport === "builtin" || process.versions.bun ? FrameLink : LibraryLink;
     this.links.push(new Kind(this.peers, this.turn, this.connectAt - performance.now()));
     return this.links.at(-1);
   }

@@ -61,7 +61,6 @@ export class FrameLink extends Link {
   private output = [PREFACE];
   private input = NOTHING;
   private isAttached = false;
-  private isAcknowledged = false;
   private errorCode = NO_ERROR;
   private readonly streams = new Map<number, Stream>();
   private readonly table = new DynamicTable();
@@ -245,8 +244,7 @@ export class FrameLink extends Link {
     } else if (kind === Frame.reset && stream) {
       this.takeReset(stream, body.readUInt32BE());
     } else if (kind === Frame.settings && flags & ACK) {
-      if (this.isAcknowledged) this.takeReceipt();
-      this.isAcknowledged = true;
+      this.takeAcknowledgement();
     } else if (kind === Frame.settings) {
       this.takeSettings(body);
     } else if (kind === Frame.ping && !(flags & ACK)) {

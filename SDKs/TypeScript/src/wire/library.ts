@@ -19,6 +19,11 @@ export class LibraryLink extends Link {
     this.session = session;
     session.on("error", (error) => this.close(`${error.message}; check the port and the TLS settings`));
     session.on("goaway", (code, lastId, text) => this.takeGoAway(lastId, code, String(text ?? "")));
+    session.on("localSettings", () => {
+      this.hear();
+      this.takeAcknowledgement();
+      this.pump();
+    });
     session.on("remoteSettings", ({ maxConcurrentStreams = Infinity }) => {
       if (session.destroyed) return;
       this.hear();
@@ -93,13 +98,8 @@ export class LibraryLink extends Link {
   }
 
   protected askForReceipt(): void {
-    const confirmed = (): void => {
-      this.hear();
-      this.takeReceipt();
-      this.pump();
-    };
     // Within one iteration of the event loop, the library would send the settings before the data.
-    setImmediate(() => this.session?.destroyed || this.session?.settings({}, confirmed));
+    setImmediate(() => this.session?.destroyed || this.session?.settings({}));
   }
 
   protected sayGoodbye(): void {

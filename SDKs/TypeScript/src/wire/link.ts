@@ -67,6 +67,7 @@ export abstract class Link {
   private readonly urgent = new Set<Stream>();
   private readonly uploads = new Set<Stream>();
   private readonly uplink = new Uplink();
+  private acknowledgedCount = 0;
   private prefersShort = false;
   /** What the peer's GOAWAY has said. */
   private farewell = "";
@@ -235,8 +236,9 @@ export abstract class Link {
     this.isReady = this.isGreeted = true;
   }
 
-  protected takeReceipt(): void {
-    if (!this.uplink.due.length) return;
+  /** The first is for the settings of the preface, and all others are receipts. */
+  protected takeAcknowledgement(): void {
+    if (++this.acknowledgedCount === 1 || !this.uplink.due.length) return;
     this.uplink.confirm(performance.now());
     // An upload whose own window is closed waits for the server, and not for its turn.
     for (const stream of this.uploads) if (!this.isBlocked(stream)) this.renew(stream);

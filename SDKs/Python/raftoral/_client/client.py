@@ -106,9 +106,6 @@ class Client:
         if not self.settings.codec:
             values.check_size(message, what, self.limits.payload_bytes)
 
-    async def ask(self, name: str, /, **fields: Any) -> Any:
-        return await self.call(getattr(pb, name), getattr(pb, name).request(**fields))
-
     async def call(self, method: Method[Request, Response], request: Request, is_wait: bool = False) -> Response:
         """One call in the client's namespace, through the codec. It leaves `request` as it is."""
         self.check_caller()

@@ -13,11 +13,9 @@ from .._wire.messages import duration
 from .._wire.names import FORMAT_HEADER
 from .._wire.rules import has_notes
 from .client import Client
-from .functions import StartOptions as StartOptions  # noqa: PLC0414
 from .functions import Target, check_owner, is_own, rules_of
 from .handle import Handle
 from .runs import find_run
-from .schedules import declare_schedule as declare_schedule  # noqa: PLC0414
 
 _ID_REMEDY = "choose another id, such as one that begins with the function's name"
 

@@ -10,8 +10,6 @@ import { EventType, type HistoryEvent, type Payload, WorkflowTaskFailedCause } f
 import type { Client } from "./client";
 import { nextRunId, successor } from "./runs";
 
-export { STREAM_SIGNAL };
-
 /** `index` counts within its event. */
 type Part = Omit<Chunk, "cursor"> & { index: number };
 

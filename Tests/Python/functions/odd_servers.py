@@ -47,7 +47,7 @@ def echo_server(processes, *flags):
 
 @contextlib.contextmanager
 def scripted(answer):
-    """`answer` makes bytes of the first request of each connection. The connection then ends."""
+    """`answer` makes the frames for the first request of each connection. The connection then ends."""
 
     class Handler(socketserver.StreamRequestHandler):
         def handle(self):
@@ -56,7 +56,7 @@ def scripted(answer):
                 while head := self.rfile.read(9):
                     body = self.rfile.read(int.from_bytes(head[:3]))
                     if head[3] == h2.DATA:
-                        self.wfile.write(answer(body))
+                        self.wfile.writelines(answer(body))
                         self.connection.shutdown(socket.SHUT_WR)
 
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler) as server:

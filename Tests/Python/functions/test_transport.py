@@ -22,7 +22,7 @@ LARGEST = (2 << 20) - 100
 
 
 def probe(language, address, **options):
-    """In each of `rounds`, a new channel sends messages of `sizes` at once. Counts the ends of the calls."""
+    """In each of `rounds`, a new channel sends messages of `sizes` at once, and with `beats` small ones meanwhile. Counts the ends of the calls."""
     command = [*command_of(language, "probe"), json.dumps({"address": address, **options})]
     done = subprocess.run(command, capture_output=True, text=True, timeout=5 * PATIENCE, check=False)
     assert (done.returncode, done.stderr) == (0, "")
@@ -38,15 +38,15 @@ def test_25_nghttpd_with_padding_small_windows_and_exhausted_stream_ids(processe
 
 def test_25_unusual_frames_are_read_and_broken_ones_end_each_call_once(language):
     drawn, count = random.Random(1), 20_000 if IS_LONG else 500
-    with odd_servers.scripted(lambda body: b"".join(odd_servers.unusual_frames(drawn, body))) as address:
+    with odd_servers.scripted(lambda body: [b"".join(odd_servers.unusual_frames(drawn, body))]) as address:
         assert probe(language, address, sizes=[20], rounds=50) == {"OK": 50}
-    with odd_servers.scripted(lambda body: b"".join(odd_servers.broken_frames(drawn, body))) as address:
+    with odd_servers.scripted(lambda body: [b"".join(odd_servers.broken_frames(drawn, body))]) as address:
         ends = probe(language, address, sizes=[20], rounds=count)
     assert ends.total() == count and {"OK", "NOT_FOUND", "UNAVAILABLE", "INTERNAL"} <= ends.keys()
 
 
 def test_25_an_endless_answer_is_refused(language):
-    with odd_servers.scripted(lambda _: h2.settings() + h2.frame(h2.DATA, 0, 1, bytes(16_384)) * 8_200) as address:
+    with odd_servers.scripted(lambda _: [h2.settings()] + [h2.frame(h2.DATA, 0, 1, bytes(16_384))] * 8_200) as address:
         assert probe(language, address, sizes=[1]) == {"INTERNAL": 1}
 
 

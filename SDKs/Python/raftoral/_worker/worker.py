@@ -3,14 +3,15 @@
 import asyncio
 import contextlib
 import uuid
-from collections.abc import AsyncIterator, Callable, Sequence
-from typing import TYPE_CHECKING, Any
-
-from google.protobuf.message import Message
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from datetime import timedelta
+from typing import Any, Protocol
 
 from .._client.client import CONNECT_SECONDS, Client
+from .._client.functions import Target
 from .._client.schedules import declare_schedule
 from .._errors import UsageError, log
+from .._replay.definitions import Definition
 from .._replay.run import Run
 from .._wire import schema as pb
 from .._wire.messages import Duration, seconds
@@ -23,9 +24,6 @@ from .polls import Polls
 from .runs import Runs
 from .steps import Steps
 from .watchdog import Watchdog
-
-if TYPE_CHECKING:
-    from .._app import App, Function
 
 TICK_SECONDS = 0.1
 # How often a worker asks for the limits of its namespace.
@@ -45,10 +43,23 @@ class ServeOptions(ConnectOptions, total=False):
     middleware: Sequence[Middleware]
 
 
+class _App(Protocol):
+    queue: str
+    _build: str | None
+    _lease: float
+    _schedules: dict[str, str | timedelta]
+
+    @property
+    def _on_max_attempts(self) -> str | None: ...
+    @property
+    def _functions(self) -> Mapping[str, Target]: ...
+    def _function(self, name: str) -> Definition: ...
+
+
 class Worker:
     observer: Callable[[Run, str, object], None] | None = None
 
-    def __init__(self, app: "App", client: Client, options: ServeOptions, is_deployed: bool = True) -> None:
+    def __init__(self, app: _App, client: Client, options: ServeOptions, is_deployed: bool = True) -> None:
         """A worker that is not deployed has no build, and declares no schedules."""
         self.schedules = app._schedules if is_deployed else {}
         self.app, self.client, self.channel, self.loop = app, client, client.channel, client.channel.loop
@@ -80,16 +91,15 @@ class Worker:
         queues = [{"name": app.queue}, *([self.sticky_queue] if self.runs.cache.count_max else [])]
         self.polls = [Polls(self, pb.PollWorkflowTaskQueue, queue, self.runs.take, self.poll) for queue in queues]
 
-    def function(self, name: str) -> "Function[..., Any]":
+    def function(self, name: str) -> Definition:
         return self.app._function(name)
 
-    def check_payload(self, message: Message, what: str) -> None:
+    def check_payload(self, message: pb.Payloads, what: str) -> None:
         self.client.check_payload(message, what)
 
-    def takes_start(self, function: "Function[..., Any]") -> bool:
-        """With builds, only the server knows which one is current."""
-        is_own = function._queue == self.app.queue and function.name in self.app._functions
-        return is_own and not self.is_stopping and not self.version and self.runs.free_count() > 0
+    def takes_start(self, function: Target) -> bool:
+        """For one of the app's own functions. With builds, only the server knows which one is current."""
+        return not self.is_stopping and not self.version and self.runs.free_count() > 0
 
     def report(self, workflow_id: str, error: BaseException) -> None:
         log.error("the run %r waits for a fix: %r", workflow_id, error, exc_info=error)
@@ -101,7 +111,7 @@ class Worker:
         if self.app._on_max_attempts == "pause":
             await self.client.require_pauses(f"the app '{self.app.queue}'", CONNECT_SECONDS)
         for name, when in self.schedules.items():
-            await declare_schedule(self.client, self.function(name), when)
+            await declare_schedule(self.client, self.app._functions[name], when)
         self.client.worker, self.watchdog = self, Watchdog(self.lease)
         self.channel.spawn(self.follow_limits())
         forks.guard(self)

@@ -45,6 +45,7 @@ class Pool(Protocol):
     # Unlike tracing, the user's middleware may act.
     has_user_middleware: bool
 
+    def report(self, workflow_id: str, error: BaseException) -> None: ...
     def free_thread(self, execution: "Execution") -> None: ...
     def vacate(self, execution: "Execution") -> None: ...
     def forget(self, execution: "Execution") -> None: ...
@@ -123,11 +124,11 @@ class Execution:
         self.is_in_body = False
         self.has_returned = True
         if self.unknown_key:
-            return reports.pause(self.task, "UnknownKey", str(self.unknown_key))
+            return reports.pause("UnknownKey", str(self.unknown_key))
         if self.abortion and (error is not None or self.is_reported):
             return self.aborted(self.abortion)
         if error is None:
-            return await reports.of_result(self.pool.client, self.task, self.step, result)
+            return await reports.of_result(self.pool.client, self.step, result)
         (log.error if isinstance(error, UsageError) else log.warning)("%s has failed", str(self), exc_info=error)
         return await reports.of_error(self.pool.client, self.step, error)
 
@@ -174,10 +175,12 @@ class Execution:
             report.failure.source = reports.UNBEGUN_SOURCE
         reports.Delivery(self.lease, report, self.delivered).send()
 
-    def delivered(self, error: CallError | None) -> None:
+    def delivered(self, report: reports.Report, error: CallError | None) -> None:
         self.is_delivered = True
         if not self.runner:
             self.pool.forget(self)
+        if reason := reports.pause_reason(report):
+            self.pool.report(self.task.workflow_execution.workflow_id, UsageError(f"{self.task.activity_id} pauses: {reason}"))
         if error and not self.abortion:
             log.warning("the outcome of %s may not be recorded: %s", str(self), error)
 

@@ -5,7 +5,8 @@ from collections.abc import Callable
 from typing import Any
 
 from .._client.client import Client
-from .._errors import CallError, UsageError, log
+from .._errors import CallError, UsageError
+from .._replay.events import PAUSE_SOURCE
 from .._replay.operations import Step
 from .._wire import schema as pb
 from .._wire import values
@@ -21,7 +22,6 @@ Report = Completed | Failed | Cancelled
 
 # The server does not count an attempt whose failure has this source.
 UNBEGUN_SOURCE = "raftoral/not-begun"
-_PAUSE_SOURCE = "raftoral/pause"
 # A report is given up once its call has failed so often while heartbeats succeeded. An outage explains 2: at its start and end.
 REFUSAL_COUNT_MAX = 3
 # The waits before a codec is asked again. It may depend on a service for its keys.
@@ -34,15 +34,18 @@ _METHODS: dict[type[Report], Method[Any, Any]] = {
 }
 
 
-def pause(task: pb.PollActivityTaskQueueResponse, kind: str, message: str) -> Failed:
+def pause(kind: str, message: str) -> Failed:
     """A failure that pauses the step, whatever its policy. It has no payload, so it needs no codec."""
-    log.error("the step %s of %r waits for an operator: %s", task.activity_id, task.workflow_execution.workflow_id, message)
     info = pb.ApplicationFailureInfo(type=kind, non_retryable=True)
-    return Failed(failure=pb.Failure(message=message, source=_PAUSE_SOURCE, application_failure_info=info))
+    return Failed(failure=pb.Failure(message=message, source=PAUSE_SOURCE, application_failure_info=info))
 
 
-def _unstorable(task: pb.PollActivityTaskQueueResponse, error: BaseException) -> Failed:
-    return pause(task, "UnstorableResult", f"the step has acted, but its result is not stored: {new_failure(error).message}")
+def pause_reason(report: Report) -> str | None:
+    return report.failure.message if isinstance(report, Failed) and report.failure.source == PAUSE_SOURCE else None
+
+
+def _unstorable(error: BaseException) -> Failed:
+    return pause("UnstorableResult", f"the step has acted, but its result is not stored: {new_failure(error).message}")
 
 
 def without_payloads(failure: pb.Failure) -> pb.Failure:
@@ -72,7 +75,7 @@ async def _encode(client: Client, report: Report) -> None:
             return
 
 
-async def of_result(client: Client, task: pb.PollActivityTaskQueueResponse, step: Step, result: object) -> Report:
+async def of_result(client: Client, step: Step, result: object) -> Report:
     report = Completed()
     packed, run = report.result, step.run
     try:
@@ -92,7 +95,7 @@ async def of_result(client: Client, task: pb.PollActivityTaskQueueResponse, step
                     "'raftoral namespace update --max-history-bytes', and store large results elsewhere"
                 )
     except Exception as error:  # noqa: BLE001
-        return _unstorable(task, error)
+        return _unstorable(error)
     return report
 
 
@@ -112,7 +115,7 @@ class Delivery:
     refusal_count = 0
     is_substitute = False
 
-    def __init__(self, lease: Lease, report: Report, ended: Callable[[CallError | None], None]) -> None:
+    def __init__(self, lease: Lease, report: Report, ended: Callable[[Report, CallError | None], None]) -> None:
         self.lease, self.report, self.ended = lease, report, ended
         self.confirmed = lease.confirmed
 
@@ -126,15 +129,15 @@ class Delivery:
     def answered(self, error: CallError | None, _: object) -> None:
         lease, channel = self.lease, self.lease.client.channel
         if not error or error.code == "NOT_FOUND" or lease.is_void or channel.is_closed:
-            return self.ended(error)
+            return self.ended(self.report, error)
         self.refusal_count += lease.confirmed > self.confirmed
         self.confirmed = lease.confirmed
         if (error.code in PASSING_CODES or error.code == "UNAUTHENTICATED") and self.refusal_count < REFUSAL_COUNT_MAX:
             channel.loop.call_later(_RESEND_SECONDS, self.send)
             return None
         if self.is_substitute or isinstance(self.report, Cancelled):
-            return self.ended(error)
-        self.report = _shortened(self.report, error) if isinstance(self.report, Failed) else _unstorable(lease.task, error)
+            return self.ended(self.report, error)
+        self.report = _shortened(self.report, error) if isinstance(self.report, Failed) else _unstorable(error)
         self.is_substitute = True
         self.refusal_count = 0
         self.send()

@@ -6,6 +6,7 @@ An attempt comes by a poll, or with the answer to the workflow task that has sch
 import functools
 import inspect
 from collections.abc import Callable, Iterable, Sequence
+from typing import Protocol
 
 from .._client.client import Client
 from .._replay.operations import Step
@@ -24,15 +25,20 @@ Task = pb.PollActivityTaskQueueResponse
 FindStep = Callable[[Task, Callable[[Step | BaseException], None]], None]
 
 
+class _Worker(Poller, Protocol):
+    def report(self, workflow_id: str, error: BaseException) -> None: ...
+
+
 def _needs_thread(step: Step) -> bool:
     return not inspect.iscoroutinefunction(step.call[0])
 
 
 class Steps:
     def __init__(
-        self, worker: Poller, find_step: FindStep, slot_count: int, thread_count: int, middleware: Sequence[Middleware]
+        self, worker: _Worker, find_step: FindStep, slot_count: int, thread_count: int, middleware: Sequence[Middleware]
     ) -> None:
         self.worker, self.find_step = worker, find_step
+        self.report = worker.report
         self.client: Client = worker.client
         self.slot_count, self.thread_count = slot_count, thread_count
         self.has_user_middleware = bool(middleware)

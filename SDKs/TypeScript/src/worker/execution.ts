@@ -2,8 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../client/client";
-import { Cancelled } from "../errors";
+import { Cancelled, UsageError } from "../errors";
 import type { ServeOptions } from "../options";
+import { PAUSE_SOURCE } from "../replay/events";
 import type { Step } from "../replay/operations";
 import type { StepBody } from "../types";
 import { lengthOf } from "../wire/durations";
@@ -36,6 +37,7 @@ export interface Executor {
   readonly options: ServeOptions;
   readonly runs: { findStep(task: PollActivityTaskQueueResponse): Promise<Step> };
   bodyOf(step: Step): StepBody;
+  report(workflowId: string, error: unknown): void;
 }
 
 export class Execution {
@@ -78,11 +80,15 @@ export class Execution {
       outcome = { failure: { message, stackTrace, applicationFailureInfo: { type: info?.type } } };
     }
     this.hasEnded = true;
-    if (this.unknownKey) outcome = pause(this.lease, "UnknownKey", this.unknownKey.message);
+    if (this.unknownKey) outcome = pause("UnknownKey", this.unknownKey.message);
     if (outcome.failure && this.began === undefined) outcome.failure.source = UNBEGUN_SOURCE;
     try {
       if (this.emitter) await this.emitter.finish();
-      await deliver(this.lease, outcome, this.step);
+      const { failure } = await deliver(this.lease, outcome, this.step);
+      if (failure?.source === PAUSE_SOURCE) {
+        const { workflowExecution, activityId } = this.task;
+        this.worker.report(workflowExecution.workflowId, new UsageError(`${activityId} pauses: ${failure.message}`));
+      }
     } catch (error) {
       if (!this.abortion) this.worker.client.settings.logger.warn(`the outcome of ${this.lease} may not be recorded: ${error}`);
     }
@@ -127,7 +133,7 @@ export class Execution {
       // Nobody reads the result of a compensation.
       return { result: step.run.rules.pack([step.isCompensation ? undefined : value], `the result of ${step.name}`, logger) };
     } catch (error) {
-      return unstorable(lease, error);
+      return unstorable(error);
     }
   }
 

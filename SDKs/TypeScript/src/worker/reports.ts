@@ -28,13 +28,12 @@ export interface Outcome {
 type ReportName = `RespondActivityTask${"Completed" | "Failed" | "Canceled"}`;
 
 /** A failure that pauses the step, whatever its policy. It has no payload, so it needs no codec. */
-export function pause(lease: Lease, type: string, message: string): Outcome {
-  lease.client.settings.logger.error(`${lease} waits for an operator: ${message}`);
+export function pause(type: string, message: string): Outcome {
   return { failure: { message, source: PAUSE_SOURCE, applicationFailureInfo: { type, nonRetryable: true } } };
 }
 
-export function unstorable(lease: Lease, error: unknown): Outcome {
-  return pause(lease, "UnstorableResult", `the step has acted, but its result is not stored: ${newFailure(error).message}`);
+export function unstorable(error: unknown): Outcome {
+  return pause("UnstorableResult", `the step has acted, but its result is not stored: ${newFailure(error).message}`);
 }
 
 function shortened(failure: Init<Failure>, error: unknown): Outcome {
@@ -74,8 +73,9 @@ function isOver(lease: Lease, error: unknown): boolean {
 }
 
 /** Tries until the server has the outcome, has ended the attempt or refuses the outcome, however long an outage lasts. */
-async function send(lease: Lease, { result, failure }: Outcome, step?: Step): Promise<unknown> {
+async function send(lease: Lease, outcome: Outcome, step?: Step): Promise<Outcome> {
   const { client, task } = lease;
+  const { result, failure } = outcome;
   const name = result ? "RespondActivityTaskCompleted" : failure ? "RespondActivityTaskFailed" : "RespondActivityTaskCanceled";
   let data = client.encode(name, { taskToken: task.taskToken, result, failure });
   if (client.settings.codec) data = await sealed(lease, name, data);
@@ -87,7 +87,8 @@ async function send(lease: Lease, { result, failure }: Outcome, step?: Step): Pr
   }
   for (let refusalCount = 0, confirmed = lease.confirmed; ; ) {
     try {
-      return await client.channel.send(name, data);
+      await client.channel.send(name, data);
+      return outcome;
     } catch (error) {
       refusalCount += Number(lease.confirmed > confirmed);
       confirmed = lease.confirmed;
@@ -98,10 +99,10 @@ async function send(lease: Lease, { result, failure }: Outcome, step?: Step): Pr
   }
 }
 
-/** Rejects if the server has got neither the outcome nor a short failure in its place. */
-export function deliver(lease: Lease, outcome: Outcome, step?: Step): Promise<unknown> {
+/** Returns what the server has got: the outcome, or a short failure in its place. */
+export function deliver(lease: Lease, outcome: Outcome, step?: Step): Promise<Outcome> {
   return send(lease, outcome, step).catch((error: unknown) => {
     if (isOver(lease, error) || !(outcome.result || outcome.failure)) throw error;
-    return send(lease, outcome.failure ? shortened(outcome.failure, error) : unstorable(lease, error));
+    return send(lease, outcome.failure ? shortened(outcome.failure, error) : unstorable(error));
   });
 }

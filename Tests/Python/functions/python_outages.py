@@ -117,8 +117,9 @@ if OPTIONS.get("every"):
 
 
 async def main():
-    async def noted(_, call_next):
+    async def noted(begun, call_next):
         write("middleware")
+        await asyncio.sleep(3600 if begun.name == "write" else 0)
         return await call_next()
 
     options = {name: OPTIONS[name] for name in ("cache", "grace", "queues", "slots", "threads") if name in OPTIONS}

@@ -17,6 +17,7 @@ from functions.sites import Site, failure, needs_raftoral, result
 from support.nodes import PATIENCE, wait_for
 
 pytestmark = needs_raftoral
+WAIT = "RaftoralOnTimeout:wait"
 
 
 @pytest.fixture
@@ -40,7 +41,7 @@ def choices(site, run):
 def test_a_step_fails_without_a_choice_and_its_run_says_how_to_pause(site):
     site.worker()
     assert failure(run := site.start("chooses", None)).message == "ship answers 503"
-    assert choices(site, run) == [[], []]
+    assert choices(site, run) == [[WAIT], [WAIT]]
     assert "--on-max-attempts pause" in site.command("workflow", "describe", run.id)
     await_pause(site, site.start("chooses", "pause"))
 
@@ -52,7 +53,7 @@ def test_a_step_fails_without_a_choice_and_its_run_says_how_to_pause(site):
 def test_the_choice_of_a_step_wins_over_that_of_its_app_and_answers_reach_the_code(site):
     site.worker(choice="pause")
     failure(run := site.start("chooses", "fail"))
-    assert choices(site, run) == [["RaftoralOnMaxAttempts:pause"], ["RaftoralOnMaxAttempts:fail"]]
+    assert choices(site, run) == [["RaftoralOnMaxAttempts:pause", WAIT], ["RaftoralOnMaxAttempts:fail", WAIT]]
 
     completed, retried = site.start("dated"), site.start("dated")
     await_pause(site, completed)

@@ -5,7 +5,8 @@ import itertools
 import pytest
 import raftoral
 
-from functions.sites import failure, needs_raftoral, result
+from functions.pauses import await_pause
+from functions.sites import VARIANTS, failure, needs_raftoral, result
 from support.nodes import wait_for
 
 pytestmark = pytest.mark.long
@@ -15,6 +16,11 @@ pytestmark = pytest.mark.long
 def cache_size(request):
     """Without the cache each step replays the function, so here the cache is the further variant."""
     return request.param
+
+
+def halt(site, run, kind):
+    """Why a step has paused. Temporal's server fails the step instead, so its run stalls."""
+    return site.stall(run).message if "reference" in VARIANTS else await_pause(site, run, kind)
 
 
 def only_python(site):
@@ -120,10 +126,10 @@ def test_15_values_and_errors_are_the_same_in_a_replay(site):
         run.query("other")
 
 
-def test_16_a_result_that_cannot_be_stored_is_not_retried(site):
+def test_16_a_result_that_cannot_be_stored_pauses_its_step(site):
     site.worker()
-    assert "store it elsewhere" in failure(site.start("sized", 5 << 20)).message
-    assert "cannot be stored" in failure(site.start("sized", 0)).message
+    assert "store it elsewhere" in halt(site, site.start("sized", 5 << 20), "UnstorableResult")
+    assert "cannot be stored" in halt(site, site.start("sized", 0), "UnstorableResult")
     assert site.effects() == ["produce"] * 2
 
 
@@ -154,7 +160,8 @@ def test_18_a_patch_gives_one_answer_for_each_run(site):
     site.await_events(new, "workflow_task_completed", 2)
     old.signal("b")
     new.signal("b")
-    assert (result(old), result(new)) == (["old", "old"], ["new", "new"]) and len(site.events(new, "marker_recorded")) == 1
+    assert (result(old), result(new)) == (["old", "old"], ["new", "new"])
+    assert [one.marker_name for one in site.events(new, "marker_recorded")].count("core_patch") == 1
 
 
 def test_19_a_failure_compensates_all_and_a_bug_nothing(site):
@@ -185,8 +192,8 @@ def test_19_a_compensation_gets_the_key_of_its_step_or_none_at_all(site):
     assert failure(site.start("undoes", "loop")).type == "TimedOut"
     entries = {entry["what"]: entry for entry in site.ledger()}
     assert all(entries[f"refund {name}"]["undone"] == entries[name]["key"] for name in "ab")
-    assert "directly before" in site.stall(run := site.start("undoes", "unclear")).message and site.effects(run) == []
-    assert "directly before" in site.stall(site.start("interrupted")).message
+    assert "directly before" in halt(site, run := site.start("undoes", "unclear"), "UnknownKey") and site.effects(run) == ["ship"]
+    assert "directly before" in halt(site, run := site.start("interrupted"), "UnknownKey") and site.effects(run) == ["audit"]
 
 
 @needs_raftoral

@@ -20,11 +20,13 @@ def site(processes, address, language):
     def hook(call):
         if call.method in opened.refused:
             call.fail(grpc.StatusCode.FAILED_PRECONDITION)
+        if call.method == "PollActivityTaskQueue":
+            opened.polled.add(call.request.task_queue.name)
         if call.method == "RespondActivityTaskFailed":
             opened.failures.append(call.request.failure)
 
     with Proxy(address, hook) as proxy, Site(processes, address, language, program="outages") as opened:
-        opened.failures, opened.refused = [], set()
+        opened.failures, opened.refused, opened.polled = [], set(), set()
         opened.options["address"] = proxy.address
         yield opened
 
@@ -65,6 +67,7 @@ def crowd(site, timeout=600, **options):
     if site.language != "python" and "threads" in options:
         pytest.skip("only Python has steps in threads")
     worker = site.worker(lease=120, grace=0, queues=[f"{site.queue}-other"], **options)
+    wait_for("a poll of each queue", lambda: len(site.polled) == 2)
     run = site.start("crowded", timeout)
     site.await_effect("hold begins")
     run.signal("go")
@@ -85,15 +88,16 @@ def test_a_shutdown_gives_back_an_attempt_that_waits(site, scarce):
 
 
 def test_an_attempt_counts_once_its_middleware_has_begun(site):
-    worker, _ = crowd(site, threads=1, middleware=True)
+    worker, _ = crowd(site, threads=2, middleware=True)
     site.await_effect("middleware", 2)
     worker.send(signal.SIGTERM)
-    assert await_failure(site, "shut down").source == ""
+    assert worker.wait() == 0
+    assert [(one.message, one.source) for one in site.failures] == [("the worker has shut down", "")] * 2
 
 
 @pytest.mark.variant
 @pytest.mark.parametrize("scarce", ["slots", "threads"])
-def test_an_attempt_that_waits_is_given_back_before_its_timeout(site, scarce):
+def test_an_attempt_that_waits_is_given_back_and_does_not_time_out(site, scarce):
     _, run = crowd(site, timeout=3, **{scarce: 1})
     assert await_failure(site, "could not begin").source == UNBEGUN
     site.open_gate("up")

@@ -1,0 +1,89 @@
+"""In a rolling deploy and a rollback, workers of 0.5.0 neither misread nor fail a run of history format 2."""
+
+import concurrent.futures
+import signal
+
+import pytest
+import raftoral
+
+from functions.sites import Site, needs_raftoral, result
+from functions.test_released_sdks import packages  # noqa: F401
+from support.nodes import PATIENCE
+
+pytestmark = needs_raftoral
+FORMAT_1_RELEASE = "daaa9716"
+
+
+def stop(worker):
+    worker.send(signal.SIGTERM)
+    assert worker.wait() == 0
+
+
+def workers_of(site, run):
+    """The processes that have got its workflow tasks and attempts."""
+    events = site.events(run, "workflow_task_started") + site.events(run, "activity_task_started")
+    return {int(event.identity.partition("@")[0]) for event in events}
+
+
+def strict_starter(site):
+    """Starts `desk` as a function of its own, as the web process of a strict app does."""
+    app = raftoral.App(site.queue, lease=site.options["lease"], strict=True)
+
+    @app.function
+    async def desk(ctx): ...
+
+    client = site.enter_context(app.connect_blocking(site.address, namespace=site.options["namespace"]))
+    return lambda: client.start(desk)
+
+
+def work(site, run, name, queue):
+    count = len(site.events(run, "activity_task_completed"))
+    run.signal("job", {"name": name, "queue": queue})
+    site.await_events(run, "activity_task_completed", count + 1)
+
+
+@pytest.mark.parametrize("packages", [FORMAT_1_RELEASE], indirect=True)
+def test_older_workers_leave_newer_runs_alone_and_continue_their_own(processes, address, language, packages):  # noqa: F811
+    with concurrent.futures.ThreadPoolExecutor() as threads, Site(processes, address, language, program="jobs", lease=60) as site:
+        # Without a cache, and with a queue for the steps, every task goes through a queue that both versions poll.
+        shared, later = f"{site.queue}-shared", f"{site.queue}-later"
+        site.options |= {"cache": 0, "queues": [shared]}
+        start_strictly = strict_starter(site)
+        first = site.worker(packages=packages)
+        work(site, older := site.start("desk"), "before", shared)
+        stop(first)
+        new = site.worker()
+        work(site, older, "upgraded", shared)
+        work(site, newer := site.start("desk"), "upgraded", shared)
+
+        # Both versions serve.
+        old = site.worker(packages=packages, queues=[shared, later])
+        strict = start_strictly()
+        for number in range(3):
+            for run in older, newer, strict:
+                work(site, run, f"mixed-{number}", shared)
+                assert run.update("note", "mixed") == number + 1
+            assert newer.query("worker") == strict.query("worker") == new.process.pid
+        newer.signal("job", {"name": "waits", "queue": later})
+        site.await_events(newer, "activity_task_scheduled", 5)
+
+        # After the rollback a step, a workflow task, a first task, an update and a query wait ahead of the older run's tasks.
+        stop(new)
+        strict.signal("job", {"name": "waits"})
+        unbegun = start_strictly()
+        update, query = threads.submit(strict.update, "note", "waits"), threads.submit(newer.query, "worker")
+        for number in range(3):
+            work(site, older, f"rolled-back-{number}", later)
+        assert older.query("worker") == old.process.pid
+        older.signal("job", None)
+        assert result(older) == ["mixed"] * 3 and not update.done() and not query.done()
+
+        again = site.worker(queues=[shared, later])
+        assert (update.result(PATIENCE), query.result(PATIENCE)) == (4, again.process.pid)
+        for run, notes in (newer, ["mixed"] * 3), (strict, ["mixed"] * 3 + ["waits"]), (unbegun, []):
+            run.signal("job", None)
+            assert result(run) == notes and workers_of(site, run) <= {new.process.pid, again.process.pid}
+        for run, count in (older, 8), (newer, 5), (strict, 4), (unbegun, 0):
+            assert [entry["attempt"] for entry in site.ledger(run) if entry["what"] == "begins"] == [1] * count
+            assert not site.events(run, "workflow_task_failed")
+        assert "waits for a fix" not in old.err.text

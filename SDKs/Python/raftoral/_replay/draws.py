@@ -29,9 +29,14 @@ class Draws:
         self.added_kinds: set[str] = set()
         # Each has a position, the first number, and the kinds of consecutive draws.
         self.unsent: list[tuple[str, int, list[str]]] = []
+        # The records at which the latest code no longer draws. It may have moved such a call, and used another value since.
+        self.dropped: set[tuple[str, str]] = set()
+        self.is_dropped_unsent = False
 
-    def learn(self, entries: list[Any], event_id: int) -> None:
-        for position, first, kinds in entries:
+    def learn(self, seen: dict[str, Any], event_id: int) -> None:
+        if "dropped" in seen:
+            self.dropped = {(position, kind) for position, kind in seen["dropped"]}
+        for position, first, kinds in seen.get("draws", ()):
             for number, kind in enumerate(kinds, first):
                 self.records.setdefault((position, kind), _Record(event_id)).numbers.append(number)
                 self.last_number = max(self.last_number, number)
@@ -40,6 +45,8 @@ class Draws:
         position = run.position
         if record := self.records.get((position, kind)):
             record.drawn_count += 1
+            if (position, kind) in self.dropped:
+                self.added_kinds.add(kind)
             if record.drawn_count <= len(record.numbers):
                 return record.numbers[record.drawn_count - 1]
         elif run.is_replaying:
@@ -51,17 +58,23 @@ class Draws:
             self.unsent[-1][2].append(kind)
         return self.last_number
 
-    def take_unsent(self) -> list[Any]:
-        entries = [[position, first, "".join(kinds)] for position, first, kinds in self.unsent]
-        self.unsent.clear()
-        return entries
+    def write_unsent(self, seen: dict[str, Any]) -> None:
+        if self.unsent:
+            seen["draws"] = [[position, first, "".join(kinds)] for position, first, kinds in self.unsent]
+            self.unsent.clear()
+        if self.is_dropped_unsent:
+            seen["dropped"] = sorted(self.dropped)
+            self.is_dropped_unsent = False
 
     def check(self, run: RunState) -> None:
         """Ends a replay. Raises `Mismatch` if a call may have got another value than before."""
-        for (_, kind), record in self.records.items():
+        for (position, kind), record in self.records.items():
             call, count = _CALLS[kind], len(record.numbers)
-            if record.drawn_count < count and kind in self.added_kinds:
+            if record.drawn_count < count and kind in self.added_kinds and (position, kind) not in self.dropped:
                 raise changed(record.event_id, f"a call of {call}", "makes it at another point")
             if record.drawn_count not in (0, count):
                 run.doubt(call, changed(record.event_id, f"{count} × {call} in a row", f"has {record.drawn_count} there"))
+        dropped = {key for key, record in self.records.items() if not record.drawn_count}
+        self.is_dropped_unsent = dropped != self.dropped
+        self.dropped = dropped
         self.records.clear()

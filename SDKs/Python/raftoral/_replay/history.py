@@ -5,6 +5,7 @@ A live run takes the same path as a replay, so races have the same winner.
 
 import threading
 from collections.abc import Sequence
+from typing import Any
 
 from .._wire import schema as pb
 from .._wire import values
@@ -75,10 +76,15 @@ def feed(run: Run, events: Sequence[pb.HistoryEvent]) -> None:
 
 def seen_marker(run: Run, held_count: int) -> pb.Command | None:
     """`held_count` is the number of operations that a limit keeps from this workflow task."""
-    if not (run.draws.unsent or run.signals.unsent or held_count and run.rules.is_strict):
+    seen: dict[str, Any] = {}
+    run.draws.write_unsent(seen)
+    if run.signals.unsent:
+        seen["signals"] = run.signals.take_unsent()
+    if held_count and run.rules.is_strict:
+        seen["held"] = held_count
+    if not seen:
         return None
-    seen = {"draws": run.draws.take_unsent(), "signals": run.signals.take_unsent(), "held": held_count}
-    packed = values.pack({name: part for name, part in seen.items() if part})
+    packed = values.pack(seen)
     run.host.check_payload(packed, "the record of drawn values and received signals")
     return marker(_SEEN_MARKER, seen=packed)
 
@@ -100,7 +106,7 @@ def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -
             run.patches[values.unpack(details["patch-data"])["id"]] = True
         elif name == _SEEN_MARKER:
             seen = values.unpack(details["seen"])
-            run.draws.learn(seen.get("draws", []), event.event_id)
+            run.draws.learn(seen, event.event_id)
             run.signals.learn(seen.get("signals", []), event.event_id)
             audit.held_counts[attributes.workflow_task_completed_event_id] = seen.get("held", 0)
         elif name == UNFIT_MARKER:
@@ -110,6 +116,10 @@ def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -
         elif name == WAIT_MARKER and event.HasField("user_metadata"):
             run.shown_wait = values.take(event.user_metadata.summary)
     return audit if run.rules.format > 1 else None
+
+
+def _lasts(timer: Timer, span: float) -> bool:
+    return abs(min(span, _TIMER_SECONDS_MAX) - min(timer.seconds, _TIMER_SECONDS_MAX)) < 0.0015
 
 
 class _Audit:
@@ -122,6 +132,8 @@ class _Audit:
         self.completed_id = self.surplus_count = 0
         # The timers of another length, with their recorded seconds.
         self.timers: dict[Timer, float] = {}
+        # Those among them that the last completed workflow task has started.
+        self.fresh_timers: list[Timer] = []
 
     def follow(self, kind: int, event: pb.HistoryEvent) -> None:
         run = self.run
@@ -138,13 +150,20 @@ class _Audit:
             if isinstance(timer := run.recorded[event.event_id], Timer):
                 recorded = event.timer_started_event_attributes.start_to_fire_timeout
                 span = recorded.seconds + recorded.nanos / 1e9
-                if abs(min(span, _TIMER_SECONDS_MAX) - min(timer.seconds, _TIMER_SECONDS_MAX)) > 0.0015:
+                if not _lasts(timer, span):
                     self.timers[timer] = span
+                    self.fresh_timers.append(timer)
 
     def check_surplus(self) -> None:
         """Code that does more than the history has may have lost a wait, so that the next one has taken its outcome."""
         if self.surplus_count > 0 and self.run.rules.is_strict:
             raise mismatch(self.run, self.completed_id, "a workflow task that began nothing further")
+        while self.fresh_timers:
+            timer = self.fresh_timers.pop()
+            # The recorded length is that of a timer which has found no record, or one of another length. So it is that timer's.
+            for other in *self.run.unsent.values(), *self.timers:
+                if isinstance(other, Timer) and other.name == timer.name and _lasts(other, self.timers[timer]):
+                    raise changed(timer.event_id, f"{timer.id} of {self.timers[timer]:g} s", "gives it to another wait")
 
     def end(self, is_closed: bool) -> None:
         run = self.run

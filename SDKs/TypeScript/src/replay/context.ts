@@ -46,7 +46,6 @@ const WAITS: Record<Call, boolean> = {
   setAttributes: false,
   continueAsNew: false,
 };
-const CALLS = Object.entries(WAITS) as [Call, boolean][];
 
 /** A bundle may have two copies of this package, so the class does not decide. */
 function isStartable(fn: unknown): fn is Startable {
@@ -55,15 +54,26 @@ function isStartable(fn: unknown): fn is Startable {
 
 export class RunContext implements Context {
   readonly #run: Run;
+  readonly #bound: Partial<Record<Call, Handler>> = {};
 
-  /** Each call first checks that the function itself makes it. It is bound, so that a function can take `{ step }`. */
+  // Each call first checks that the function itself makes it. It is bound on demand, so that a function can take `{ step }`.
+  static {
+    for (const [name, waits] of Object.entries(WAITS) as [Call, boolean][]) {
+      const method = RunContext.prototype[name] as Handler;
+      Object.defineProperty(RunContext.prototype, name, {
+        get(this: RunContext): Handler | undefined {
+          this.#bound[name] ??= (...args) => (waits ? this.#run.denial() : this.#run.checkAccess()) ?? method.apply(this, args);
+          return this.#bound[name];
+        },
+        set(this: RunContext, replacement: Handler): void {
+          this.#bound[name] = replacement;
+        },
+      });
+    }
+  }
+
   constructor(run: Run) {
     this.#run = run;
-    const calls = this as unknown as Record<Call, Handler>;
-    for (const [name, waits] of CALLS) {
-      const method = calls[name];
-      calls[name] = (...args) => (waits ? run.denial() : run.checkAccess()) ?? method.apply(this, args);
-    }
   }
 
   get id(): string {

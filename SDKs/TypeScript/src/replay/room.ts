@@ -11,13 +11,14 @@ export class Room {
   private largestByteCount = 0;
   private reportedByteCount = 0;
   /** The results that this worker has reported, and that the run has not read yet. */
-  private readonly reported = new Map<object, number>();
+  private reported?: Map<object, number>;
 
   /** Takes room for the result of a step, unless that would overrun the history. */
   take(step: object, byteCount: number, byteCountMax: number): boolean {
     if (byteCount <= SMALL_BYTE_COUNT) return true;
     this.release(step, byteCount);
     if (this.byteCount + this.reportedByteCount + byteCount > HISTORY_SHARE_MAX * byteCountMax) return false;
+    this.reported ??= new Map();
     this.reported.set(step, byteCount);
     this.reportedByteCount += byteCount;
     return true;
@@ -26,8 +27,8 @@ export class Room {
   /** Says that the size of the history includes this result. */
   release(operation: object, byteCount: number): void {
     this.largestByteCount = Math.max(this.largestByteCount, byteCount);
-    this.reportedByteCount -= this.reported.get(operation) ?? 0;
-    this.reported.delete(operation);
+    this.reportedByteCount -= this.reported?.get(operation) ?? 0;
+    this.reported?.delete(operation);
   }
 
   /** The size of the history if so many results arrive, each as large as the largest so far. */

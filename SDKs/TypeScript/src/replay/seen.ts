@@ -21,19 +21,25 @@ export interface Difference {
   isCertain: boolean;
 }
 
+/** The records of a history, and how the code has used them. */
+class Past {
+  /** By kind and position. */
+  readonly draws = new Map<string, { kind: DrawKind; numbers: number[]; usedCount: number; eventId: number }>();
+  /** The kinds that the code has drawn in the past, at a position without a record. */
+  addedKinds = "";
+  /** The recorded signals that the code has yet to take, by their ids. */
+  readonly signals = new Map<number, { position: string; name: string; eventId: number }>();
+  readonly signalPositions = new Set<string>();
+  readonly found: Difference[] = [];
+}
+
 export class Seen {
   private wake: number | string = 0;
   private after = "";
   private drawCount = 0;
   private fresh?: SeenRecord;
-  /** By kind and position. */
-  private readonly draws = new Map<string, { kind: DrawKind; numbers: number[]; usedCount: number; eventId: number }>();
-  /** The kinds that the code has drawn in the past, at a position without a record. */
-  private addedKinds = "";
-  /** The recorded signals that the code has yet to take, by their ids. */
-  private readonly signals = new Map<number, { position: string; name: string; eventId: number }>();
-  private readonly signalPositions = new Set<string>();
-  private readonly found: Difference[] = [];
+  /** Most runs never need it. */
+  private past?: Past;
 
   private get position(): string {
     return `${this.wake}/${this.after}`;
@@ -48,28 +54,35 @@ export class Seen {
     this.after = operationId;
   }
 
+  private ownPast(): Past {
+    this.past ??= new Past();
+    return this.past;
+  }
+
   load({ draws = [], signals = [] }: SeenRecord, eventId: number): void {
+    const past = this.ownPast();
     for (const [position, firstNumber, kinds] of draws) {
       for (const [index, kind] of ([...kinds] as DrawKind[]).entries()) {
-        const group = this.draws.get(kind + position) ?? { kind, numbers: [] as number[], usedCount: 0, eventId };
+        const group = past.draws.get(kind + position) ?? { kind, numbers: [] as number[], usedCount: 0, eventId };
         group.numbers.push(firstNumber + index);
-        this.draws.set(kind + position, group);
+        past.draws.set(kind + position, group);
       }
       this.drawCount = Math.max(this.drawCount, firstNumber + kinds.length - 1);
     }
     for (const [position, name, signalId] of signals) {
-      this.signals.set(signalId, { position, name, eventId });
-      this.signalPositions.add(`${position} ${name}`);
+      past.signals.set(signalId, { position, name, eventId });
+      past.signalPositions.add(`${position} ${name}`);
     }
   }
 
   /** The number from which the value follows. A draw without a record gets one that no other has had. */
   draw(kind: DrawKind, isPast: boolean): number {
     const { position } = this;
-    const group = this.draws.get(kind + position);
+    const past = this.ownPast();
+    const group = past.draws.get(kind + position);
     const recorded = group?.numbers[group.usedCount++];
     if (recorded) return recorded;
-    if (isPast && !group && !this.addedKinds.includes(kind)) this.addedKinds += kind;
+    if (isPast && !group && !past.addedKinds.includes(kind)) past.addedKinds += kind;
     this.fresh ??= {};
     this.fresh.draws ??= [];
     const last = this.fresh.draws.at(-1);
@@ -79,23 +92,24 @@ export class Seen {
   }
 
   wasTaken(signalId: number): boolean {
-    return this.signals.has(signalId);
+    return this.ownPast().signals.has(signalId);
   }
 
   take(name: string, signalId: number, isPast: boolean): void {
     const { position } = this;
-    const recorded = this.signals.get(signalId);
-    this.signals.delete(signalId);
+    const past = this.ownPast();
+    const recorded = past.signals.get(signalId);
+    past.signals.delete(signalId);
     this.after = `signal ${name}`;
     if (recorded) {
       if (recorded.position === position) return;
       const text = `records that the function took the signal '${name}' at another point`;
-      this.found.push({ eventId: recorded.eventId, text, isCertain: this.signalPositions.has(`${position} ${name}`) });
+      past.found.push({ eventId: recorded.eventId, text, isCertain: past.signalPositions.has(`${position} ${name}`) });
       return;
     }
     if (isPast) {
       const text = `has brought a signal '${name}' that the function left unread, but now it takes that`;
-      this.found.push({ eventId: Math.max(1, signalId), text, isCertain: false });
+      past.found.push({ eventId: Math.max(1, signalId), text, isCertain: false });
     }
     this.fresh ??= {};
     this.fresh.signals ??= [];
@@ -104,21 +118,22 @@ export class Seen {
 
   /** Ends a replay, and drops the records. Draws that were only added, or only removed, leave the others as they were. */
   differences(): Difference[] {
-    const found = this.found.splice(0);
-    for (const { kind, numbers, usedCount, eventId } of this.draws.values()) {
+    const past = this.ownPast();
+    const found = past.found.splice(0);
+    for (const { kind, numbers, usedCount, eventId } of past.draws.values()) {
       if (usedCount && usedCount !== numbers.length) {
         const text = `records ${numbers.length} of ${CALLS[kind]} at a point where the function now draws ${usedCount}`;
         found.push({ eventId, text, isCertain: false });
       }
-      if (usedCount < numbers.length && this.addedKinds.includes(kind)) {
+      if (usedCount < numbers.length && past.addedKinds.includes(kind)) {
         found.push({ eventId, text: `records a ${CALLS[kind]} that the function now draws at another point`, isCertain: true });
       }
     }
-    for (const { name, eventId } of this.signals.values()) {
+    for (const { name, eventId } of past.signals.values()) {
       found.push({ eventId, text: `records that the function took a signal '${name}', but now it does not`, isCertain: false });
     }
-    this.draws.clear();
-    this.signalPositions.clear();
+    past.draws.clear();
+    past.signalPositions.clear();
     return found;
   }
 

@@ -41,21 +41,14 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   /** Commands that nothing waits for: markers and search attributes. */
   readonly notes: Init<api.Command>[] = [];
   /** The values that schemas have drawn. */
-  readonly pins = new Map<string, api.Payload>();
+  private pins?: Map<string, api.Payload>;
   isReplaying = false;
   isCancelRequested = false;
   /** The server's advice to continue as new: in the last workflow task that has started, and as the code sees it. */
   isLong = false;
   seemsLong = false;
   readonly stepIds = new StepIDs();
-  /** It is silent in a replay. */
-  readonly logger: Logger = {
-    debug: this.writer("debug"),
-    info: this.writer("info"),
-    warn: this.writer("warn"),
-    error: this.writer("error"),
-  };
-  private readonly counts = new Map<string, number>();
+  private counts?: Map<string, number>;
 
   /** A copy only answers queries and supplies the bodies of steps. */
   constructor(
@@ -68,6 +61,11 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
 
   /** None while the function or a saga runs, or an update waits for its work. Throws the function's bug. */
   abstract closingCommand(): Init<api.Command> | undefined;
+
+  /** It is silent in a replay. */
+  get logger(): Logger {
+    return { debug: this.writer("debug"), info: this.writer("info"), warn: this.writer("warn"), error: this.writer("error") };
+  }
 
   private writer(level: keyof Logger): Logger["info"] {
     return (...parts) => {
@@ -106,6 +104,7 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
 
   /** For operations other than steps. Their ids do not end like `#1`, so they clash with none. */
   nextId(name: string): string {
+    this.counts ??= new Map();
     const count = (this.counts.get(name) ?? 0) + 1;
     this.counts.set(name, count);
     return `${name}-${count}`;
@@ -142,11 +141,16 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   }
 
   pinned(key: string): api.Payload | undefined {
-    return this.pins.get(key);
+    return this.pins?.get(key);
+  }
+
+  keepPin(key: string, payload: api.Payload): void {
+    this.pins ??= new Map();
+    this.pins.set(key, payload);
   }
 
   pin(key: string, payload: api.Payload): void {
-    this.pins.set(key, payload);
+    this.keepPin(key, payload);
     this.notes.push(marker(PIN_MARKER, { key: pack(key), value: { payloads: [payload] } }));
   }
 }

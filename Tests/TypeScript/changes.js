@@ -82,12 +82,10 @@ function appOf(program, strict) {
   return app;
 }
 
-/** One run under two releases, and what each release has seen of it. */
+/** One run under two releases, and what its calls have got. */
 class Trial {
   run = new OneRun();
-  seen = [{}, {}];
-  /** Draws that a release has moved into the run's future. Nothing tells them from one that is removed, and one that is added. */
-  postponed = new Set();
+  seen = {};
   decidedCount = 0;
 
   constructor(seed, programs, apps) {
@@ -101,8 +99,9 @@ class Trial {
     const past = new OneRun(this.run.events.slice(0, this.decidedCount));
     past.deploy(this.apps[release]);
     const { answer } = await past.task();
+    // Nothing tells a draw that has moved into the run's future from one that is removed, and another that is added.
     for (const { label } of this.programs[release].flat().filter(isDraw)) {
-      if (answer && !(label in answer) && label in this.seen[1 - release]) this.postponed.add(String(label));
+      if (answer && !(label in answer)) delete this.seen[label];
     }
   }
 
@@ -123,12 +122,11 @@ class Trial {
     for (const [label, value] of Object.entries(answer)) {
       assert.notEqual(value, "fallback", `${label} has caught a changed model`);
       assert(value !== "expired" || spans.includes(label), `${label} has expired by the timer of another wait`);
-      const former = this.seen[this.release][label] ?? (this.postponed.has(label) ? value : this.seen[1 - this.release][label]);
-      assert.deepEqual(value, former ?? value, `${label} has another value than before`);
+      assert.deepEqual(value, this.seen[label] ?? value, `${label} has another value than before`);
     }
     const values = Object.values(answer).filter((value) => value !== "expired");
     assert.equal(new Set(values.map((value) => value.old ?? value)).size, values.length, "two calls have got one value");
-    this.seen[this.release] = answer;
+    Object.assign(this.seen, answer);
   }
 
   /** Returns the error of a task that stalls. */

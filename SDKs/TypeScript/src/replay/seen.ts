@@ -10,6 +10,8 @@ const CALLS = { u: "ctx.uuid()", r: "ctx.random()" };
 export interface SeenRecord {
   draws?: [position: string, firstNumber: number, kinds: string][];
   signals?: [position: string, name: string, signalId: number][];
+  /** All recorded draws that the code no longer makes, if that has changed. It may make them later, with other values. */
+  dropped?: [position: string, kind: DrawKind][];
   /** The operations that limits have kept back. */
   held?: number;
 }
@@ -25,7 +27,9 @@ export interface Difference {
 class Past {
   /** By kind and position. */
   readonly draws = new Map<string, { kind: DrawKind; numbers: number[]; usedCount: number; eventId: number }>();
-  /** The kinds that the code has drawn in the past, at a position without a record. */
+  /** The keys of those that the code of the last workflow task did not make. */
+  dropped = new Set<string>();
+  /** The kinds that the code has drawn in the past, at a position whose record is missing or dropped. */
   addedKinds = "";
   /** The recorded signals that the code has yet to take, by their ids. */
   readonly signals = new Map<number, { position: string; name: string; eventId: number }>();
@@ -59,8 +63,9 @@ export class Seen {
     return this.past;
   }
 
-  load({ draws = [], signals = [] }: SeenRecord, eventId: number): void {
+  load({ draws = [], signals = [], dropped }: SeenRecord, eventId: number): void {
     const past = this.ownPast();
+    if (dropped) past.dropped = new Set(dropped.map(([position, kind]) => kind + position));
     for (const [position, firstNumber, kinds] of draws) {
       for (const [index, kind] of ([...kinds] as DrawKind[]).entries()) {
         const group = past.draws.get(kind + position) ?? { kind, numbers: [] as number[], usedCount: 0, eventId };
@@ -81,8 +86,9 @@ export class Seen {
     const past = this.ownPast();
     const group = past.draws.get(kind + position);
     const recorded = group?.numbers[group.usedCount++];
+    const isAdded = isPast && (!group || past.dropped.has(kind + position));
+    if (isAdded && !past.addedKinds.includes(kind)) past.addedKinds += kind;
     if (recorded) return recorded;
-    if (isPast && !group && !past.addedKinds.includes(kind)) past.addedKinds += kind;
     this.fresh ??= {};
     this.fresh.draws ??= [];
     const last = this.fresh.draws.at(-1);
@@ -120,12 +126,15 @@ export class Seen {
   differences(): Difference[] {
     const past = this.ownPast();
     const found = past.found.splice(0);
-    for (const { kind, numbers, usedCount, eventId } of past.draws.values()) {
+    const dropped: [string, DrawKind][] = [];
+    for (const [key, { kind, numbers, usedCount, eventId }] of past.draws) {
+      if (!usedCount) dropped.push([key.slice(1), kind]);
+      if (!usedCount !== past.dropped.has(key)) this.fresh = { ...this.fresh, dropped };
       if (usedCount && usedCount !== numbers.length) {
         const text = `records ${numbers.length} of ${CALLS[kind]} at a point where the function now draws ${usedCount}`;
         found.push({ eventId, text, isCertain: false });
       }
-      if (usedCount < numbers.length && past.addedKinds.includes(kind)) {
+      if (usedCount < numbers.length && !past.dropped.has(key) && past.addedKinds.includes(kind)) {
         found.push({ eventId, text: `records a ${CALLS[kind]} that the function now draws at another point`, isCertain: true });
       }
     }

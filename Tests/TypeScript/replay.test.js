@@ -56,6 +56,15 @@ test("a run stays as strict as it began, and an unknown flag stalls it", async (
   }
 });
 
+test("no app lets one branch take the timer of another", async () => {
+  const run = new OneRun();
+  const sleeps = (...spans) => deployed(run, (ctx) => Promise.all(spans.map((span) => ctx.sleep(span))), { strict: false });
+  await sleeps("1h", "3d");
+  match((await sleeps("3d", "1h")).stall.message, /records sleep-1 with/);
+  match((await sleeps("1h", "5d", "3d")).stall.message, /records sleep-2 with/);
+  equal(await sleeps("3d", "3d"), { answer: [] });
+});
+
 test("a run of format 1 draws the same values, and records nothing new", async () => {
   const [older, newer] = [new OneRun(), new OneRun()];
   older.add("workflowTaskScheduled");

@@ -182,7 +182,7 @@ export class Wait extends Operation {
   /** Each `purpose` has its own counter, so the timer of a sleep never becomes the timeout of a signal. */
   constructor(
     run: RunState,
-    private readonly purpose: string,
+    readonly purpose: string,
     private readonly line: () => string,
     span?: number,
   ) {

@@ -6,7 +6,7 @@ import { EventType, type HistoryEvent } from "../wire/schema";
 import { unpack } from "../wire/values";
 import { SEEN_MARKER } from "./markers";
 import type { Operation } from "./operation";
-import type { Wait } from "./operations";
+import { Wait } from "./operations";
 import type { Run } from "./run";
 import type { Difference, Seen, SeenRecord } from "./seen";
 
@@ -41,6 +41,8 @@ export class Verdict {
   /** The timers whose end the code has seen, by the ids of their first events. Their lengths no longer matter. */
   private readonly pastTimers = new Set<number>();
   private readonly isClosed: boolean;
+  /** The timers of the last workflow task that have another length, each with the waits that now have the recorded one. */
+  private readonly changedTimers = new Map<Operation, { eventId: number; text: string; heirs: Operation[] }>();
   /** What today's code would have sent in the last workflow task of a strict run. */
   private task?: { eventId: number; unsent: Operation[]; heldCount: number; hasEnded: boolean };
 
@@ -94,6 +96,11 @@ export class Verdict {
 
   /** Code that does more in the past than the history has may have lost a wait. */
   private endTask(): void {
+    for (const { eventId, text, heirs } of this.changedTimers.values()) {
+      // If such a wait has no timer of its own, one branch has taken that of another.
+      this.judge({ eventId, text, isCertain: heirs.some((heir) => !heir.eventId || this.changedTimers.has(heir)) });
+    }
+    this.changedTimers.clear();
     if (!this.task) return;
     const { eventId, unsent, heldCount, hasEnded } = this.task;
     this.task = undefined;
@@ -105,10 +112,13 @@ export class Verdict {
 
   private checkTimer({ eventId, timerStartedEventAttributes: { timerId, startToFireTimeout } }: HistoryEvent): void {
     const before = Math.min(lengthOf(startToFireTimeout), TIMER_MILLISECONDS_MAX);
-    const now = Math.min((this.run.recorded.get(eventId) as Wait).span, TIMER_MILLISECONDS_MAX);
+    const wait = this.run.recorded.get(eventId) as Wait;
+    const now = Math.min(wait.span, TIMER_MILLISECONDS_MAX);
     if (Math.abs(now - before) <= 1 || this.isClosed || this.pastTimers.has(eventId)) return;
     const text = `records ${timerId} with ${before} ms, but the function now waits ${now} ms`;
-    this.judge({ eventId, text, isCertain: false });
+    const isHeir = (other: Operation): boolean =>
+      other instanceof Wait && other.purpose === wait.purpose && other.span === before;
+    this.changedTimers.set(wait, { eventId, text, heirs: [...this.run.open.values()].filter(isHeir) });
   }
 
   private judge({ eventId, text, isCertain }: Difference): void {

@@ -1,0 +1,246 @@
+"""Single rules of the Python SDK's runs: formats, signals, waits, clocks, names, room and connections."""
+
+import asyncio
+import contextlib
+import contextvars
+import gc
+import uuid
+from datetime import timedelta
+
+import anyio
+import pytest
+import raftoral
+from raftoral._replay import internals
+from raftoral._replay.room import Room
+
+from functions.memory_history import RUN_ID, Decider, History, payloads
+from functions.sites import Site, needs_raftoral
+from support.nodes import PATIENCE
+
+SHARED_LOCK, SHARED_EVENT = asyncio.Semaphore(0), asyncio.Event()
+
+
+def decide(history, body, strict=False):
+    """One workflow task on a fresh worker."""
+    app = raftoral.App("runs", strict=strict)
+    app.function(body, name="work")
+    with Decider(app) as decider:
+        return history.decide(decider)
+
+
+def summaries(history):
+    return [event.user_metadata.summary.data.decode() for event in history.events if event.HasField("user_metadata")]
+
+
+def flags(history):
+    return history.events[3].workflow_task_completed_event_attributes.sdk_metadata.lang_used_flags
+
+
+@pytest.fixture
+def history():
+    return History("work", "runs")
+
+
+@pytest.mark.parametrize("strict", [True, False])
+def test_a_run_keeps_its_strictness_and_stalls_at_an_unknown_flag(history, strict):
+    async def work(ctx):
+        await ctx.sleep(len(history.events))
+
+    assert decide(history, work, strict) is None and flags(history) == [2, 1000][: 1 + strict]
+    assert ("sleep-1 of 3 s" in str(decide(history, work, not strict))) == strict
+    flags(history).append(3)
+    assert "a newer SDK" in str(decide(history, work))
+
+
+@pytest.mark.parametrize("number", [1, 2])
+def test_both_formats_draw_the_same_and_format_1_writes_nothing_new(history, number):
+    drawn = []
+
+    async def work(ctx):
+        await ctx.step(int)
+        drawn[:] = ctx.random(), ctx.uuid()
+        await ctx.receive("paid", timeout=5)
+
+    decide(history, work)
+    flags(history)[:] = [number]
+    history.complete("int#1", payloads(0))
+    assert decide(history, work) is None and drawn[1] == uuid.uuid5(uuid.UUID(RUN_ID), "uuid-2")
+    has_marker = any(event.HasField("marker_recorded_event_attributes") for event in history.events)
+    assert (*history.timers, has_marker, len(summaries(history))) == {1: ("sleep-1", False, 0), 2: ("receive paid-1", True, 1)}[number]
+
+
+def test_a_signal_that_never_fitted_stays_aside_and_one_that_was_read_stalls(history):
+    got = []
+
+    def reading(hint):
+        async def work(ctx):
+            got.append(await ctx.receive("approval", hint))
+            await ctx.receive("end")
+
+        return work
+
+    history.signal("approval", {"approved": True})
+    assert decide(history, reading(bool)) is None and decide(history, reading(dict)) is None and not got
+    unfit, wait = summaries(history)
+    assert "does not fit" in unfit and "signal 'approval' at test_python_runs.py:" in wait
+    history.signal("approval", True)
+    assert decide(history, reading(bool)) is None and got == [True]
+    assert isinstance(decide(history, reading(dict)), raftoral.UsageError)
+
+
+def test_a_pause_that_another_server_has_made_a_failure_stalls(history):
+    async def work(ctx):
+        with contextlib.suppress(Exception):
+            await ctx.step(int)
+
+    decide(history, work)
+    history.add("activity_task_failed", scheduled_event_id=history.steps["int#1"], failure={"source": "raftoral/pause"})
+    assert "should pause" in str(decide(history, work))
+
+
+def test_a_strict_run_replays_the_steps_that_a_limit_has_held_back(history, monkeypatch):
+    monkeypatch.setattr("raftoral._worker.workflow_task.OPEN_WORK_COUNT_MAX", 2)
+    names = ["\ud83c", "\\ud83c", "x" * 1200 + "a" + "x" * 50, "x" * 1200 + "b" + "x" * 50, "ü" * 500]
+
+    async def work(ctx):
+        await asyncio.gather(*(ctx.options(name=name).step(int) for name in names))
+
+    for _ in names:
+        assert decide(history, work, strict=True) is None
+        history.complete(step_id := next(iter(history.steps)), payloads(0))
+        assert len(step_id.encode()) <= 1000 and step_id.endswith("#1")
+    assert decide(history, work) is None and history.is_closed
+
+
+@pytest.mark.parametrize("wait", [SHARED_LOCK.acquire, SHARED_EVENT.wait, lambda: anyio.to_thread.run_sync(pytest.fail)])
+def test_a_wait_for_something_outside_is_refused_each_time_even_if_the_code_retries(history, wait):
+    async def work(ctx):
+        for _ in range(5):
+            with contextlib.suppress(Exception):
+                await wait()
+
+    assert all("a step" in str(decide(history, work)) for _ in range(2))
+
+
+@pytest.mark.parametrize("collects", [True, False])
+def test_a_generator_in_a_cycle_is_closed_at_the_end_whenever_the_collector_runs(history, collects):
+    async def pages(ctx, _):
+        try:
+            yield
+        finally:
+            await ctx.options(name="close").step(int)
+
+    async def work(ctx):
+        (cycle := []).append(pages(ctx, cycle))
+        await anext(cycle[0])
+        del cycle
+        if collects:
+            gc.collect(1)
+        await ctx.sleep(1)
+
+    assert decide(history, work) is None and not history.steps
+    history.fire()
+    assert decide(history, work) is None
+    history.complete("close#1", payloads(0))
+    assert decide(history, work) is None and history.is_closed
+
+
+def test_results_on_their_way_count_toward_the_history():
+    room = Room()
+    assert [room.take(400_000, 1_000_000) for _ in range(3)] == [True, True, False]
+    room.learn(400_000, is_exact=False)
+    assert not room.take(400_000, 1_000_000) and room.take(400_000, 2_000_000)
+
+
+def test_a_python_without_a_private_part_is_refused(monkeypatch):
+    monkeypatch.delattr(asyncio.Timeout, "_on_timeout")
+    with pytest.raises(raftoral.UsageError, match="cannot run on Python"):
+        internals.check.__wrapped__()
+
+
+def test_the_time_follows_the_skipped_clock_and_a_scope_of_anyio_ends_a_step(durable):
+    app, tenant = raftoral.App("runs", strict=True), contextvars.ContextVar("tenant")
+
+    @app.function
+    async def work(ctx):
+        tenant.set("acme")
+        ctx.on_update("who", lambda: ctx.step(tenant.get))
+        began = await ctx.now()
+        with anyio.move_on_after(timedelta(days=3).total_seconds()):
+            await ctx.options(attempts=1).step(int, "pauses")
+        return (await ctx.now() - began).days
+
+    run = durable(app).start(work)
+    assert run.update("who") == "acme" and "in work" in run.query("__stack_trace") and run.result() == 3
+
+
+def test_a_wakeup_from_outside_fails_a_workflow_task(processes, address):
+    app, events = raftoral.App("woken"), []
+
+    @app.function
+    async def work(ctx):
+        events.append(event := asyncio.Event())
+        await event.wait()
+
+    async def main(site):
+        async with app.serve(address), asyncio.timeout(PATIENCE):
+            await asyncio.to_thread(site.await_events, run := await work.start(), "workflow_task_completed")
+            events[-1].set()
+            assert "outside its run" in (await asyncio.to_thread(site.stall, run)).message
+
+    with Site(processes, address, "python") as site:
+        asyncio.run(main(site))
+
+
+@needs_raftoral
+def test_a_block_uses_its_own_connection(processes, address):
+    app, barrier = raftoral.App("callers"), asyncio.Barrier(3)
+    work = app.remote("work", queue="nobody")
+
+    async def request(namespace):
+        async with app.connect(address, namespace=namespace):
+            await barrier.wait()
+            await work.options(id=f"order-of-{namespace}").start()
+            await barrier.wait()
+
+    async def outsider():
+        await barrier.wait()
+        with pytest.raises(raftoral.UsageError, match="several namespaces"):
+            await work.start()
+        await barrier.wait()
+
+    async def main():
+        await asyncio.gather(request("default"), request("acme"), outsider())
+
+    assert processes.run("namespace", "create", "acme", "--address", address)[0] == 0
+    asyncio.run(main())
+    for namespace in "default", "acme":
+        assert processes.run("workflow", "describe", f"order-of-{namespace}", "-n", namespace, "--address", address)[0] == 0
+
+
+@needs_raftoral
+@pytest.mark.parametrize("change", ["draw", "wait", "length"])
+def test_a_repair_ends_the_stall_of_a_strict_run(processes, address, change):
+    app, changes = raftoral.App(f"repaired-{change}", strict=True), []
+
+    @app.function
+    async def work(ctx):
+        await ctx.step(int)
+        count = len([ctx.uuid() for _ in range(1 + ("draw" in changes))])
+        if "wait" not in changes:
+            await ctx.receive("end", timeout=None if change == "wait" else 3600 + ("length" in changes))
+        return count
+
+    async def main(site):
+        async with app.serve(address, cache=0), asyncio.timeout(PATIENCE):
+            await asyncio.to_thread(site.await_events, run := await work.start(), "workflow_task_completed", 2)
+            changes.append(change)
+            await run.signal("other" if change == "length" else "end")
+            assert "TMPRL1100" in (await asyncio.to_thread(site.stall, run)).message
+            await asyncio.to_thread(site.command, "workflow", "repair", run.id, "--yes")
+            if change == "length":
+                await run.signal("end")
+            assert await work.handle(run.id).result() == 1 + (change == "draw")
+
+    with Site(processes, address, "python") as site:
+        asyncio.run(main(site))

@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, make_dataclass
 from datetime import UTC, date, datetime, timedelta, tzinfo
 from decimal import Decimal
-from typing import Annotated, Any, Generic, Literal, Self, TypedDict, TypeVar
+from pathlib import PurePosixPath
+from typing import Annotated, Any, ForwardRef, Generic, Literal, Self, TypedDict, TypeVar
 
 import pydantic
 import pytest
@@ -99,6 +100,7 @@ def cached_tree():
     (Cat.model_construct(age=None), Cat), (Declined(None), Declined), ({"day": date.min}, Due), (Dog(), Dog | Socket),
     (Counter("aab"), Counter[str]), (defaultdict(list, a=[1]), dict[str, list[int]]), (["\ud83d"], list[str]), (Login(), Login),
     ({"total": Decimal(15), 2: (date.min, {b"a"})}, Any), (Grade.BAD, Literal[Grade.BAD]), (2**60 + 1, float),
+    (PurePosixPath("a"), PurePosixPath), (bytearray(b"\xff"), bytearray), ({"a": [1]}, dict[str, ForwardRef("Json")]),
 ])  # fmt: skip
 def test_an_unusual_value_comes_back(value, hint):
     assert (read := stored(value, hint)) == value and portrait(read) == portrait(value)
@@ -215,6 +217,11 @@ def test_the_readers_rules_hold_for_a_value_that_has_not_passed_them():
     for value, hint in (checked(-1), checked), (Cat(age=-1), create_model("Cat", __module__="other", age=positive)):
         with pytest.raises(Unfit, match="value.age"):
             FORMAT_2.unpack(FORMAT_2.pack_all([value], "it"), hint, "it")
+
+
+def test_encoded_bytes_of_another_class_are_decoded_once():
+    sent, received = (create_model(name, content=pydantic.Base64Bytes) for name in ("Sent", "Received"))
+    assert FORMAT_2.unpack(FORMAT_2.pack_all([sent(content="YWJjZA==")], "it"), received, "it").content == b"abcd"
 
 
 def test_the_bug_of_a_validator_is_not_taken_for_an_unfit_value():

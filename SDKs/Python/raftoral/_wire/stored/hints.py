@@ -73,6 +73,9 @@ class Hint:
             return [substituted(origin.__value__, dict(zip(origin.__type_params__, self.args, strict=False)))]
         if not self.cls and getattr(origin, "__name__", "") in _QUALIFIERS:
             return self.args or [Any]
+        # Evaluation leaves a reference where an alias, such as `Json`, names itself.
+        if isinstance(source, typing.ForwardRef):
+            return [Any]
         if origin in (typing.NoReturn, typing.Never, typing.LiteralString, typing.TypeGuard):
             return [Any]
         return None
@@ -204,7 +207,7 @@ class Hint:
             return True
         for member in self.bare_members:
             is_container = any(map(member.admits, (list, tuple, set, frozenset, dict, collections.deque, Iterator)))
-            is_scalar = member.cls and issubclass(member.cls, str | int | float | bytes | None)
+            is_scalar = member.cls and issubclass(member.cls, str | int | float | bytes | bytearray | None)
             is_known = is_container or is_scalar or member.is_named_tuple or member.record and HAS_PYDANTIC
             if member.record and member.record.is_pydantic:
                 return True

@@ -264,6 +264,9 @@ class Reader:
                 entries.unknown[key] = part
             elif not index and type(part) in field.atoms:
                 entries.exact[name] = part
+            elif not is_same and self.table[index][-1] in ("base64", "hex"):
+                # The validator decodes the bytes, and must not do so twice.
+                entries.open[name] = part
             else:
                 self.field(entries, name, part, index, field, hint)
         self.is_checked, self.classes = outer

@@ -49,6 +49,11 @@ def class_hints(cls: type) -> dict[str, Any]:
         return {}
 
 
+def _has_reference(hint: Any) -> bool:
+    parts = () if typing.get_origin(hint) is typing.Literal else typing.get_args(hint)
+    return isinstance(hint, str | typing.ForwardRef) or any(map(_has_reference, parts))
+
+
 def _module_name(cls: type) -> str:
     """The main program has the name under which another process imports it."""
     if cls.__module__ not in ("__main__", "__mp_main__"):
@@ -98,7 +103,7 @@ class Record:
             return {name: _pydantic_field(info, info.annotation) for name, info in self.cls.__pydantic_fields__.items()}
         hints, fields = class_hints(self.cls), {}
         for field in dataclasses.fields(self.cls):
-            hint = hints.get(field.name, Unresolved if isinstance(field.type, str) else field.type)
+            hint = hints.get(field.name, Unresolved if _has_reference(field.type) else field.type)
             if hasattr(field.default, "validation_alias"):
                 self.has_unchecked_rules = True
                 fields[field.name] = _pydantic_field(field.default, hint)

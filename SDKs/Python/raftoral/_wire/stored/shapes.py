@@ -41,7 +41,7 @@ FACTORIES: dict[str, Any] = {cls.__name__: cls for cls in (int, float, str, bool
 BINARY = "binary"
 ENCODINGS: dict[str, Callable[[Any], bytes]] = {
     "text": str.encode,
-    "base64": lambda text: base64.urlsafe_b64decode(text + "=="),
+    "base64": lambda text: base64.b64decode(text.replace("-", "+").replace("_", "/") + "=" * (-len(text) % 4)),
     "hex": bytes.fromhex,
     BINARY: lambda data: base64.b64decode(data["base64"]),
 }

@@ -13,6 +13,7 @@ from enum import Enum
 from typing import Any
 
 from ..values import HAS_PYDANTIC, check_secret, jsonable, to_json
+from .hints import hint_of
 from .records import MISSING, Record, lineage, record_of
 from .shapes import ATOMS, BINARY, ENCODINGS, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, Problem, Shape
 
@@ -97,9 +98,13 @@ class Writer:
         try:
             return json.loads(to_json(value)) if isinstance(value, str | int) else jsonable(value)
         except Exception:
-            if given is MISSING:
+            if given is not MISSING:
+                raise _Custom from None
+            if not (adapter := hint_of(type(value)).adapter):
                 raise
-            raise _Custom from None
+        # Pydantic knows some classes only by their schema.
+        check_secret(value, data := adapter.dump_python(value, mode="json", round_trip=True))
+        return data
 
     def scalar(self, kind: str, value: Any, given: Any) -> Written:
         if kind == "float":

@@ -12,7 +12,7 @@ const below = (bound) => bytes().readUInt32BE() % bound;
 const pick = (choices) => choices[below(choices.length)];
 const [KEPT, LOSSY, REFUSED] = [0, 1, 2];
 const kept = (value) => ({ value, expected: value, verdict: KEPT });
-const TEXTS = ["", "a", "7", "NaN", "__proto__", "constructor", '\\"', "\\", "ü😀", "\ud83d", ":12345678901234567891"];
+const TEXTS = ["", "a", "7", "#0", "NaN", "__proto__", "constructor", '\\"', "\\", "ü😀", "\ud83d", ":12345678901234567891"];
 
 class Money {
   cents = 5;

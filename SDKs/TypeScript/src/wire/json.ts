@@ -114,9 +114,24 @@ export function ownBuffer(bytes: Iterable<number>): Buffer {
   return Buffer.from(new Uint8Array(bytes).buffer);
 }
 
+// `JSON.parse` of Node.js 26 takes a key with an escape for an earlier one with a backslash, if their texts begin alike.
+const CONFUSES_KEYS = !("\n" in ["\\", "\n"].map((key) => JSON.parse(JSON.stringify({ raftoral: 0, [key]: 0 })))[1]);
+
+/** Such a runtime gets the keys without escapes. */
+function parseKeys(text: string): unknown {
+  if (!CONFUSES_KEYS || !text.includes("\\")) return JSON.parse(text);
+  const keys: string[] = [];
+  const numbered = text.replace(/("[^"\\]*(?:\\.[^"\\]*)*"?)(\s*:)?/g, (token, key, colon) =>
+    colon && /\\|^"#/.test(key) ? `"#${keys.push(JSON.parse(key)) - 1}":` : token,
+  );
+  if (!keys.length) return JSON.parse(text);
+  const named = ([key, item]: [string, unknown]) => [key.startsWith("#") ? keys[Number(key.slice(1))] : key, item];
+  return JSON.parse(numbered, (_, value) => (isRecord(value) ? Object.fromEntries(Object.entries(value).map(named)) : value));
+}
+
 /** An integer becomes a bigint if a number would change its digits. Node.js 20 gives a reviver no source text. */
 function parseExactly(text: string): unknown {
-  const rounded = JSON.parse(text);
+  const rounded = parseKeys(text);
   if (!LONG_INTEGER.test(text)) return rounded;
   let isInString = false;
   const quoted = text.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
@@ -130,7 +145,7 @@ function parseExactly(text: string): unknown {
     }
     return value;
   };
-  return quoted === text ? rounded : merge(rounded, JSON.parse(quoted));
+  return quoted === text ? rounded : merge(rounded, parseKeys(quoted));
 }
 
 function restored(data: unknown, kind: Form[1]): unknown {

@@ -31,6 +31,14 @@ for (const rules of [FORMAT_2, STRICT]) {
   });
 }
 
+test("a strict run stalls if a renamed field takes a key that the run has not seen", async () => {
+  const markers = new Map();
+  const pins = { pinned: (key) => markers.get(key), pin: (key, payload) => markers.set(key, payload) };
+  const read = (name) => STRICT.validated([{ count: 5 }], schemaOf({ [name]: () => 1 }), "it", { pins, key: "input" });
+  await read("quantity");
+  await assert.rejects(read("count"), /now takes 'count'/);
+});
+
 test("notes pass a codec that drops metadata", async () => {
   const reverse = (encoding) => (payloads) =>
     payloads.map(({ data }) => ({ metadata: { encoding: Buffer.from(encoding) }, data: Buffer.from(data).reverse() }));

@@ -94,7 +94,7 @@ def test_a_replay_with_a_changed_model_sees_what_the_run_saw_or_stalls():
         try:
             replays = [rules.step_result("it", packed, list[new], history) for _ in range(2)]
         except Unfit:
-            assert edit in ("add drawn", "rename", "remove" if len(history.markers) else ""), seed
+            assert edit in ("add drawn", "rename"), seed
         else:
             assert replays[0] == replays[1], seed
             for before, after in zip(seen, replays[0], strict=True):

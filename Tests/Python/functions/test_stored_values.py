@@ -211,6 +211,12 @@ def test_a_renamed_field_is_read_through_its_alias():
     assert stored(Cat(age=5), Cat, STRICT, create_model("Cat", years=(int, Field(1, validation_alias="age")))).years == 5
 
 
+def test_a_strict_run_stalls_if_a_renamed_field_takes_a_key_that_the_run_has_not_seen():
+    STRICT.step_result("it", packed := values.pack({"years": 5}), Cat, history := History())
+    with pytest.raises(Unfit, match="now takes 'years'"):
+        STRICT.step_result("it", packed, create_model("Cat", years=(int, 1)), history)
+
+
 def test_the_readers_rules_hold_for_a_value_that_has_not_passed_them():
     positive = Annotated[int, Field(gt=0)]
     checked = make_dataclass("Checked", [("age", positive)])

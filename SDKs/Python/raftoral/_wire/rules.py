@@ -146,7 +146,9 @@ class Rules:
         pinned = pins.pinned(key) if pins else None
         recorded = values.take(pinned) if pinned is not None else {} if pins and pins.is_replaying else None
         pin = Pin(recorded, reader, functools.partial(self._doubt, what))
-        for found in filter(pin.concerns, records_in(value, data, hint)):
+        records = list(filter(pin.concerns, records_in(value, data, hint)))
+        pin.check_gains(records)
+        for found in records:
             pin.check(found)
             if pins:
                 pin.settle(found)

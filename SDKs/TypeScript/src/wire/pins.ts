@@ -8,6 +8,7 @@ import { type Entries, type Form, isRecord, type Path, parse, pathText, Writer }
 
 export interface Pin {
   ignored: string[];
+  absent: string[];
   /** By path. `null` stands for a default that cannot be stored. */
   defaults: Record<string, [text: string, forms: Form[]] | null>;
 }
@@ -85,7 +86,7 @@ export class Pinning {
   }
 
   /** A strict run also keeps the constants, which the next release may change. */
-  record(isStrict: boolean): Pin | undefined {
+  record(isStrict: boolean): Pin {
     const ignored = new Set<string>();
     const columns = new Map<string, { path: Path; value: unknown; isDrawn: boolean }[]>();
     for (const gap of this.gaps) {
@@ -107,14 +108,15 @@ export class Pinning {
         if (!stored && isDrawn) this.report(`${pathText(path.slice(1))} has a drawn default that cannot be stored`, false);
       }
     }
-    return ignored.size || Object.keys(defaults).length ? { ignored: [...ignored], defaults } : undefined;
+    return { ignored: [...ignored], absent: [...new Set(this.gaps.flatMap((gap) => gap.added))], defaults };
   }
 
   apply(pin: Pin, given: Entries): Entries {
     const ignored = new Set(pin.ignored);
     let box = given;
+    this.checkGains(pin);
     for (const gap of this.gaps) {
-      for (const key of gap.dropped) if (!ignored.has(key)) this.checkLost(gap, key);
+      for (const key of gap.dropped) if (!ignored.has(key)) this.checkLost(gap, key, pin.absent);
       for (const key of gap.added) {
         const path = [...gap.path, key];
         const stored = pin.defaults[JSON.stringify(path) in pin.defaults ? JSON.stringify(path) : sharedKey(path)];
@@ -131,7 +133,16 @@ export class Pinning {
     return box;
   }
 
-  private checkLost({ path, input, output, added }: Gap, key: string): void {
+  /** A renamed field may also take a key that was dropped, where the run has seen its default. */
+  private checkGains({ ignored, absent }: Pin): void {
+    const [dropped, added] = [new Set(this.gaps.flatMap((gap) => gap.dropped)), new Set(this.gaps.flatMap((gap) => gap.added))];
+    const [taken, filled] = [ignored.find((key) => !dropped.has(key)), absent.find((key) => !added.has(key))];
+    if (taken && filled)
+      this.report(`it now takes '${taken}', where the run saw the default of '${filled}'; keep that field`, false);
+  }
+
+  private checkLost({ path, input, output, added: all }: Gap, key: string, absent: string[]): void {
+    const added = all.filter((name) => !absent.includes(name));
     // The schema has moved the value to its new name.
     if (added.some((name) => isDeepStrictEqual(output[name], input[key]))) return;
     const isRenamed = added.some((name) => output[name] === null || typeof output[name] === typeof input[key]);

@@ -115,19 +115,18 @@ export class Rules {
       const { pins, key = "" } = reading;
       const box = { value: result.value };
       const gaps = this.format === 2 && pins ? gapsOf({ value }, box) : [];
-      if (!pins || !gaps.length) return result.value;
+      const pinned = pins?.pinned(key);
+      if (!pins || !(gaps.length || pinned)) return result.value;
       const isRepeated = validation === result && gaps.some((gap) => gap.added.length);
       const second = isRepeated ? (schema["~standard"].validate(value) as Validation<T>) : undefined;
       const pinning = new Pinning(gaps, second, (problem, isCertain) => {
         if (isCertain || this.isStrict) throw unfit(problem);
         logOnce(what, problem, pins.host?.logger);
       });
-      const pinned = pins.pinned(key);
       if (pinned || pins.isReplaying) {
-        return pinning.apply(pinned ? (take(pinned) as Pin) : { ignored: [], defaults: {} }, box).value as T;
+        return pinning.apply(pinned ? (take(pinned) as Pin) : { ignored: [], absent: [], defaults: {} }, box).value as T;
       }
-      const pin = pinning.record(this.isStrict);
-      if (pin) pins.pin(key, put(pin));
+      pins.pin(key, put(pinning.record(this.isStrict)));
       return result.value;
     } catch (error) {
       if (reading.isStep && error instanceof Unfit) unfitResults.add(error);

@@ -1,7 +1,7 @@
 """Keeps a value the same in each replay, where its data does not determine it.
 
 The first read records a pin: the defaults that it has drawn, and the keys that it has ignored. A replay takes those defaults.
-If it ignores a further key while a field takes its default, that field may have been renamed.
+If it ignores a further key while a further field takes its default, that field may have been renamed.
 """
 
 import copy
@@ -21,18 +21,26 @@ class Pin:
         """`recorded` is None in the first read."""
         self.is_first, self.reader, self.doubt = recorded is None, reader, doubt
         self.ignored: set[str] = set((recorded or {}).get("ignored", ()))
+        self.absent: set[str] = set((recorded or {}).get("absent", ()))
         self.defaults: dict[str, Any] = (recorded or {}).get("defaults", {})
         self.shapes = (recorded or {}).get("shapes", ())
         self.writer = Writer()
 
     def content(self) -> dict[str, Any] | None:
         """What the first read must record."""
-        if not self.is_first or not (self.ignored or self.defaults):
+        if not self.is_first or not (self.ignored or self.absent):
             return None
-        return {"ignored": sorted(self.ignored), "defaults": self.defaults, "shapes": list(self.writer.table)}
+        names = {"ignored": sorted(self.ignored), "absent": sorted(self.absent)}
+        return {**names, "defaults": self.defaults, "shapes": list(self.writer.table)}
 
     def concerns(self, found: Found) -> bool:
         return id(found.value) not in self.reader.identified or id(found.value) in self.reader.incomplete
+
+    def check_gains(self, records: list[Found]) -> None:
+        """A renamed field may also take a key that was ignored, where the run has seen its default."""
+        taken = self.ignored.difference(*(found.ignored for found in records))
+        if taken and (filled := self.absent.difference(*(found.absent for found in records))):
+            self.doubt(Problem(f"now takes {min(taken)!r}, where the run saw the default of {min(filled)!r}; keep that field"))
 
     def check(self, found: Found) -> None:
         is_identified = id(found.value) in self.reader.identified
@@ -43,7 +51,7 @@ class Pin:
             self.ignored.update(found.ignored)
         lost = [key for key in found.ignored if key not in self.ignored]
         for name in found.absent if lost else ():
-            if found.has_default(name) and name not in found.record.excluded:
+            if found.has_default(name) and name not in found.record.excluded and (self.is_first or name not in self.absent):
                 likely = [key for key in lost if found.fits(key, name) and not found.record.allows_extras]
                 key = (likely or lost)[0]
                 remedy = f"if the field was renamed, give it validation_alias={key!r}, and else keep the former field"
@@ -62,6 +70,7 @@ class Pin:
                 if found.is_drawn(name):
                     self.doubt(Problem("is excluded, so each replay draws another default", *path))
             elif self.is_first:
+                self.absent.add(name)
                 self.record(found, name, own, shared)
             elif self.defaults.get(key):
                 found.record.assign(found.value, name, self.read(self.shapes, self.defaults[key], found, name))

@@ -11,9 +11,9 @@ The wheel for Linux also has the server, which `program` finds.
 
 import importlib
 import sys
-from importlib.metadata import distributions
-from pathlib import Path
 from typing import TYPE_CHECKING
+
+from ._testing.server import program
 
 __all__ = [
     "App", "Attempt", "BlockingClient", "BlockingHandle", "CallError", "Chunk", "Codec", "Context", "Failed", "Function",
@@ -35,12 +35,3 @@ else:
             return importlib.import_module(".testing", __name__)
         found = globals()[name] = getattr(importlib.import_module("._api", __name__), name)
         return found
-
-
-def program() -> str:
-    """The path of the program `raftoral`, whether or not its folder is on PATH."""
-    for package in distributions(name="raftoral"):
-        for file in package.files or []:
-            if file.name == "raftoral":
-                return str(Path(file.locate()).resolve())
-    raise FileNotFoundError("this package raftoral has no program: install the wheel for Linux")

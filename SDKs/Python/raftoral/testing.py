@@ -17,12 +17,12 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from pathlib import Path
 from typing import Any, Unpack
 
-from . import program
 from ._app import App
 from ._client.blocking import BlockingClient
 from ._errors import UsageError
 from ._testing.histories import replay_file
 from ._testing.namespaces import own_namespace
+from ._testing.server import program
 from ._testing.strict import StrictClient, StrictWorker
 from ._wire.codec import Codec
 from ._wire.messages import Duration

@@ -19,7 +19,7 @@ scripts/page/check-page.sh
 scripts/packaging/build-typescript.sh
 /usr/bin/tsc --project Examples/Functions --noEmit
 if biome=$(scripts/testing/conda-tool.sh biome biome=2.4.10); then
-    "$biome" check --error-on-warnings SDKs/TypeScript Examples/Functions Tests/TypeScript scripts/checks
+    "$biome" check --error-on-warnings SDKs/TypeScript Examples/Functions Tests/TypeScript scripts/checks scripts/packaging
 else
     [ -z "${RAFTORAL_TESTDATA_REQUIRED:-}" ]
     echo "skipped: biome's check of the TypeScript SDK"

@@ -7,8 +7,8 @@ const ts = require("typescript");
 const folder = resolve(process.argv[2]);
 const manifest = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
 const entries = Object.entries(manifest.exports)
-  .filter(([, file]) => file.endsWith(".js"))
-  .map(([path, file]) => [join(manifest.name, path), join(folder, file.replace(/\.js$/, ".d.ts"))]);
+  .filter(([, files]) => files.types)
+  .map(([path, files]) => [join(manifest.name, path), join(folder, files.types)]);
 // Without libraries, only the package's own types have declarations.
 const program = ts.createProgram({ rootNames: entries.map(([, file]) => file), options: { noLib: true, types: [] } });
 const checker = program.getTypeChecker();

@@ -7,7 +7,7 @@ sdk=SDKs/TypeScript modules=.build/node_modules descriptors=SDKs/Python/raftoral
 # Of two callers one builds it, and the other waits.
 exec 9<$sdk/package.json
 flock 9
-stamp=$modules/.built inputs=("$sdk/src" "$sdk/tsconfig.json" "$descriptors" scripts/generators/sdk_schema.py)
+stamp=$modules/.built inputs=("$sdk/src" "$sdk/tsconfig.json" "$descriptors" scripts/generators/sdk_schema.py scripts/packaging/*typescript*)
 if [ -e $stamp ] && [ -d $sdk/dist ] && [ -z "$(find "${inputs[@]}" -newer $stamp)" ]; then exit; fi
 scripts/deps.sh node-typescript 9<&-
 
@@ -31,4 +31,5 @@ rm -rf $stamp $sdk/dist
 /usr/bin/tsc --project $sdk
 # The public types need only AbortSignal, which a project without @types/node has from the DOM.
 sed -i '/<reference types="node"/d' $sdk/dist/types.d.ts
+NODE_PATH=/usr/share/nodejs node scripts/packaging/typescript-modules.js $sdk
 touch $stamp

@@ -30,6 +30,6 @@ ln -sfn ../../$sdk $modules/raftoral
 rm -rf $stamp $sdk/dist
 /usr/bin/tsc --project $sdk
 # The public types need only AbortSignal, which a project without @types/node has from the DOM.
-sed -i '/<reference types="node"/d' $sdk/dist/types.d.ts
+sed -i '/<reference types="node"/d' $sdk/dist/*.d.ts
 NODE_PATH=/usr/share/nodejs node scripts/packaging/typescript-modules.js $sdk
 touch $stamp

@@ -127,7 +127,7 @@ app.function("unawaited", async (ctx) => {
 
 app.function("shapes", async (ctx) => {
   const schema = { "~standard": { validate: async (text) => ({ value: new Date(text) }) } };
-  const seen = await each([new Date(0), Buffer.of(255), null, undefined], (value) => ctx.step("echo", () => value));
+  const seen = await each([new Date(0), Uint8Array.of(255), null, undefined], (value) => ctx.step("echo", () => value));
   assert.deepStrictEqual(seen, ["1970-01-01T00:00:00.000Z", Uint8Array.of(255), null, undefined]);
   seen.push((await ctx.step("date", () => new Date(), { schema })).getTime(), await ctx.now(), ctx.uuid(), ctx.random());
   const errors = await each([refuse("no"), () => Promise.reject(new KeyError("shelf"))], (body) =>

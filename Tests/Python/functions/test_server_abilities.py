@@ -2,7 +2,7 @@
 
 import grpc
 import pytest
-from raftoral._wire.messages import method
+from raftoral._wire import schema as pb
 
 from functions.sites import Site, needs_raftoral, result
 from support.grpc_proxy import Proxy
@@ -18,7 +18,7 @@ def site(processes, address, language):
         script = opened.answers.get(call.method, [None])
         answer = script.pop(0) if len(script) > 1 else script[0]
         if answer == "old":
-            limits = method("GetWorkerLimits").response.FromString(call.begin().result())
+            limits = pb.GetWorkerLimitsResponse.FromString(call.begin().result())
             limits.pauses_steps = False
             return limits
         return answer and call.fail(answer)

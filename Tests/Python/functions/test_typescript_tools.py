@@ -3,7 +3,7 @@
 import random
 import subprocess
 
-from raftoral._wire.messages import method
+from raftoral._wire import schema as pb
 
 from functions.sites import node_command
 from support.nodes import PATIENCE
@@ -47,7 +47,7 @@ def random_fields(drawn, descriptor, depth):
 
 
 def test_random_messages_of_googles_library_return_unchanged():
-    drawn, calls = random.Random(1), map(method, ["RespondWorkflowTaskCompleted", "StartWorkflowExecution", "PollWorkflowTaskQueue"])
+    drawn, calls = random.Random(1), [pb.RespondWorkflowTaskCompleted, pb.StartWorkflowExecution, pb.PollWorkflowTaskQueue]
     sent = [kind(**random_fields(drawn, kind.DESCRIPTOR, 6)) for call in calls for kind in (call.request, call.response) * 50]
     unknown = "f8ff03 01 faff03 0100 fdff03 00000000".replace(" ", "")
     lines = node("-e", RECODE, text="\n".join(f"{one.DESCRIPTOR.name} {unknown}{one.SerializeToString().hex()}" for one in sent))

@@ -151,22 +151,29 @@ functions() {
     for variant in long reference library; do RAFTORAL_FUNCTIONS=$variant pytest -n 4 Tests/Python/functions || return; done
     RAFTORAL_FUNCTIONS='long reference' pytest -n 2 Tests/Python/functions -k idle
 }
+on_runtime() { # NAME
+    local tests=Tests/Python/functions/test interpreter
+    if [ "$1" = generated ]; then
+        # The part `functions` has the programs under kills.
+        RAFTORAL_FUNCTIONS=long pytest -n 2 "$tests"_{generated_*,*_isolation_cases}.py --deselect "$tests"_generated_functions.py
+        return
+    fi
+    # These files skip only the cases of the other language, so skips are not reported.
+    RAFTORAL_FUNCTIONS=$1 pytest -n 4 -rfE -k 'not five_idle_minutes' \
+        "$tests"_{*_cases,*_sagas,bound_compensations,recorded_histories,transport}.py || return
+    [[ $1 == python* ]] || return 0
+    # These have the SDK in the process of pytest.
+    interpreter=$(python -c "from functions.runtimes import python; print(python('$1'))") &&
+        RAFTORAL=$program "$interpreter" -m pytest -q -rfE "$tests"_{*_python,python_runs,*value*}.py
+}
 # The conformance cases with workers on each runtime, and the SDKs' generated tests at full length.
 runtimes() {
-    local newest name names broken=() tests=Tests/Python/functions
+    local newest name names broken=()
     newest=$(FROM_CONDA=1 scripts/testing/conda-tool.sh python python) || not_run "it needs micromamba, for runtimes from conda-forge"
     newest=$("$newest" -c 'import sys; print(sys.version_info.minor)')
     read -ra names <<<"${RUNTIMES:-$(seq -s ' ' -f 'python=3.%g' 11 $((newest - 1))) python nodejs=20 nodejs minified bun deno generated}"
     scripts/deps.sh nginx haproxy nghttp2-server || return
-    for name in "${names[@]}"; do
-        if [ "$name" = generated ]; then
-            # The part `functions` has the programs under kills.
-            RAFTORAL_FUNCTIONS=long pytest -n 2 "$tests"/test_generated_*.py --deselect "$tests"/test_generated_functions.py
-        else
-            RAFTORAL_FUNCTIONS=$name pytest -n 4 "$tests"/test_{*_cases,*_sagas,bound_compensations,recorded_histories,transport}.py \
-                -k 'not five_idle_minutes'
-        fi || broken+=("$name")
-    done
+    for name in "${names[@]}"; do on_runtime "$name" || broken+=("$name"); done
     ((${#broken[@]} == 0)) || { echo "runtimes: failed with ${broken[*]}"; return 1; }
 }
 tutorials() { RAFTORAL_LONG_TUTORIALS=1 pytest Tests/Python/manual/test_tutorials.py; }

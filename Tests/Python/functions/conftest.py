@@ -7,8 +7,12 @@ def pytest_collection_modifyitems(config, items):
     """With another runtime, only the cases of its language run."""
     from functions.sites import RUNTIMES
 
+    def languages(item):
+        """A file for one language has it in its name."""
+        return [*item.path.stem.split("_"), hasattr(item, "callspec") and item.callspec.params.get("language")]
+
     if RUNTIMES:
-        others = {item for item in items if not hasattr(item, "callspec") or item.callspec.params.get("language") not in RUNTIMES}
+        others = {item for item in items if RUNTIMES.keys().isdisjoint(languages(item))}
         config.hook.pytest_deselected(items=list(others))
         items[:] = [item for item in items if item not in others]
 

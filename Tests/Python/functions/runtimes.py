@@ -15,8 +15,8 @@ from pathlib import Path
 from support.reference_data import REPOSITORY
 
 LANGUAGES = {"python": "python"} | dict.fromkeys(("nodejs", "bun", "deno", "minified"), "typescript")
-# What the workers import besides the SDK's dependencies.
-WORKER_PACKAGES = ["anyio", "pydantic", "pytest"]
+# What the workers, and the tests that have the SDK in their own process, import besides the SDK's dependencies.
+TEST_PACKAGES = ["anyio", "grpcio-tools", "hypothesis", "pydantic", "pytest", "sqlmodel", "temporalio"]
 # No runtime may report to its maker, or look for updates.
 QUIET = ["env", "DO_NOT_TRACK=1", "DENO_NO_UPDATE_CHECK=1"]
 
@@ -34,13 +34,14 @@ def installed(program, package):
 @functools.cache
 def python(runtime):
     program = installed("python", runtime)
-    needed = tomllib.loads((REPOSITORY / "SDKs/Python/pyproject.toml").read_text())["project"]["dependencies"] + WORKER_PACKAGES
+    needed = tomllib.loads((REPOSITORY / "SDKs/Python/pyproject.toml").read_text())["project"]["dependencies"] + TEST_PACKAGES
     stamp = program.parents[1] / ".installed"
     # Of several test processes one installs them, and the others wait.
     with stamp.open("a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if stamp.read_text().splitlines() != needed:
-            subprocess.run([program, "-m", "pip", "install", "-q", "--disable-pip-version-check", "--no-compile", *needed], check=True)
+            flags = ["--quiet", "--disable-pip-version-check", "--no-compile", "--only-binary=:all:"]
+            subprocess.run([program, "-m", "pip", "install", *flags, *needed], check=True)
             stamp.write_text("\n".join(needed))
     return program
 

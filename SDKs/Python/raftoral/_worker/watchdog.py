@@ -2,15 +2,19 @@
 
 import threading
 import traceback
+from collections.abc import Callable
 
 from .._errors import log
 from .._replay.internals import frames_of_threads
 
 _LOOK_SECONDS = 0.25
+_BLOCKING_ADVICE = "Move blocking code into a step that is a plain def, which runs in a thread"
+_THREADS_ADVICE = "If steps compute in threads, lower `threads` and run more processes. Else look for blocking code"
 
 
 class Watchdog:
-    def __init__(self, lease: float) -> None:
+    def __init__(self, lease: float, has_many_threads: Callable[[], bool]) -> None:
+        self.has_many_threads = has_many_threads
         self.lease, self.thread_id, self.is_stopped = lease, threading.get_ident(), threading.Event()
         # Looks are counted instead of time, because nobody is to blame if the whole process is frozen.
         self.look_count = 0
@@ -27,8 +31,11 @@ class Watchdog:
         while not self.is_stopped.wait(_LOOK_SECONDS):
             self.look_count += 1
             if self.look_count == count_max and (frame := frames_of_threads().get(self.thread_id)):
+                if self.has_many_threads():
+                    advice = f"while many threads run. {_THREADS_ADVICE}"
+                else:
+                    advice = f"and running steps lose their leases after {self.lease:g} s. {_BLOCKING_ADVICE}"
                 log.warning(
-                    "the event loop has been blocked for %g s, and running steps lose their leases after %g s. "
-                    "Move blocking code into a step that is a plain def, which runs in a thread. The loop is at:\n%s",
-                    count_max * _LOOK_SECONDS, self.lease, "".join(traceback.format_stack(frame, 6)).rstrip(),
+                    "the event loop has been blocked for %g s, %s. The loop is at:\n%s",
+                    count_max * _LOOK_SECONDS, advice, "".join(traceback.format_stack(frame, 6)).rstrip(),
                 )  # fmt: skip

@@ -112,7 +112,7 @@ class Worker:
             await self.client.require_pauses(f"the app '{self.app.queue}'", CONNECT_SECONDS)
         for name, when in self.schedules.items():
             await declare_schedule(self.client, self.app._functions[name], when)
-        self.client.worker, self.watchdog = self, Watchdog(self.lease)
+        self.client.worker, self.watchdog = self, Watchdog(self.lease, lambda: self.steps.keeper.is_active)
         self.channel.spawn(self.follow_limits())
         forks.guard(self)
         self.tick()

@@ -65,8 +65,28 @@ app.function("guesses", (ctx, catches) =>
   }),
 );
 
+let hasFailed = false;
+const flakyCodec = {
+  encode(payloads) {
+    const text = String(payloads[0].data);
+    if (text !== '"xx"' && (text !== '"x"' || hasFailed)) return payloads;
+    hasFailed = true;
+    throw new Error("no key");
+  },
+  decode: (payloads) => payloads,
+};
+
 async function serve({ address, namespace, cache, queues, slots, namesake, grace = 20, timeout = 60 }) {
-  const connection = await app.serve(address, { namespace, cache, queues, slots, grace: 1000 * grace, timeout: 1000 * timeout });
+  const codec = OPTIONS.flaky && flakyCodec;
+  const connection = await app.serve(address, {
+    namespace,
+    cache,
+    queues,
+    slots,
+    codec,
+    grace: 1000 * grace,
+    timeout: 1000 * timeout,
+  });
   process.once("SIGTERM", connection.close);
   const remote = namesake && app.remote("stages", { queue: namesake }).options({ id: namesake });
   await remote?.start([{ name: "remote" }]);

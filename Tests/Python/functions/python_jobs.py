@@ -125,8 +125,24 @@ async def forks(ctx):
     return await ctx.step(convert)
 
 
+class FlakyCodec:
+    """It fails once for the value "x", and always for "xx"."""
+
+    has_failed = False
+
+    def encode(self, payloads):
+        if payloads[0].data == b'"xx"' or payloads[0].data == b'"x"' and not self.has_failed:
+            self.has_failed = True
+            raise OSError("no key")
+        return payloads
+
+    def decode(self, payloads):
+        return payloads
+
+
 async def main():
     options = {name: OPTIONS[name] for name in ("cache", "grace", "queues", "slots", "threads", "timeout") if name in OPTIONS}
+    options["codec"] = FlakyCodec() if OPTIONS.get("flaky") else None
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, (stop := asyncio.Event()).set)
     async with app.serve(OPTIONS["address"], namespace=OPTIONS["namespace"], **options):
         if queue := OPTIONS.get("namesake"):

@@ -61,6 +61,14 @@ def test_a_result_that_cannot_be_stored_or_delivered_starts_no_compensation(site
     assert site.effects() == ["ship"] * 4
 
 
+@pytest.mark.variant
+def test_a_codec_that_fails_is_asked_again_and_the_step_is_not(site):
+    site.worker(flaky=True)
+    assert site.result("ships", 1) == "x"
+    assert "no key" in await_pause(site, site.start("ships", 2), "UnstorableResult")
+    assert site.effects() == ["ship"] * 2
+
+
 def test_a_test_of_the_user_fails_at_such_a_pause(program, language, monkeypatch):
     monkeypatch.setenv("PATH", str(program.parent), prepend=":")
     command = [*interpreter(language), *UNSTORABLE_IN_A_TEST[language]]

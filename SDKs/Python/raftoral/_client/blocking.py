@@ -7,6 +7,7 @@ import threading
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, Generic, ParamSpec, Protocol, Self, TypeVar
 
+from .._replay.internals import running_loop
 from .._replay.loop import IO_REMEDY, RunLoop
 from .._wire.messages import Duration, seconds
 from .client import Client
@@ -79,7 +80,7 @@ class BlockingClient:
 
     @property
     def _thread(self) -> _Thread:
-        if isinstance(loop := asyncio._get_running_loop(), RunLoop):
+        if isinstance(loop := running_loop(), RunLoop):
             loop.refuse(IO_REMEDY)
         with self._locks.setdefault(os.getpid(), threading.Lock()):
             if os.getpid() not in self._threads:

@@ -10,7 +10,10 @@ const OPTIONS = JSON.parse(process.argv[2]);
 const app = new App(OPTIONS.queue, { lease: 1000 * OPTIONS.lease, build: OPTIONS.build });
 module.exports = { app, OPTIONS };
 
-class KeyError extends Error {}
+class KeyError extends Error {
+  // A minifier renames the class.
+  static name = "KeyError";
+}
 
 function write({ workflowId: id, number: attempt }, what, more) {
   appendFileSync("ledger", `${JSON.stringify({ id, what, attempt, pid: process.pid, ...more })}\n`);

@@ -70,7 +70,9 @@ def javascript(runtime, program):
     """The command that runs a program of Tests/TypeScript."""
     source = project() / program.relative_to(REPOSITORY)
     if runtime == "minified":
-        return "node", bundle(installed("esbuild", "esbuild"), source, source.with_suffix(".min.js"), "--minify")
+        # Node.js prints the source line of an uncaught error first. One that fills the pipe would cut off the message.
+        target, flags = source.with_name(f"minified_{source.name}"), ["--minify", "--line-limit=1000"]
+        return "node", bundle(installed("esbuild", "esbuild"), source, target, *flags)
     if runtime == "bun":
         return *QUIET, installed("bun", runtime), "--no-install", source
     if runtime == "deno":

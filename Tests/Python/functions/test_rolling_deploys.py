@@ -5,9 +5,11 @@ import signal
 
 import pytest
 import raftoral
+from temporalio.api.workflowservice import v1 as service
 
 from functions.sites import Site, needs_raftoral, result
 from functions.test_released_sdks import packages  # noqa: F401
+from sharding.groups import Groups
 from support.nodes import PATIENCE
 
 pytestmark = needs_raftoral
@@ -87,3 +89,21 @@ def test_older_workers_leave_newer_runs_alone_and_continue_their_own(processes, 
             assert [entry["attempt"] for entry in site.ledger(run) if entry["what"] == "begins"] == [1] * count
             assert not site.events(run, "workflow_task_failed")
         assert "waits for a fix" not in old.err.text
+
+
+def test_a_shard_finds_the_one_newer_worker_among_many(processes):
+    groups = Groups(processes)
+    groups.spread("shop", 2)
+    with Site(processes, groups.entry.address, "python", program="jobs", lease=60, namespace="shop") as site:
+        shared = f"{site.queue}-shared"
+        site.worker(queues=[shared])
+        poll = service.WorkflowServiceStub(site.channel).PollActivityTaskQueue
+        older = [
+            poll.future(service.PollActivityTaskQueueRequest(namespace="shop", task_queue={"name": shared}, identity=f"older-{number}"))
+            for number in range(40)
+        ]
+        run = site.start("desk")
+        for number in range(3):
+            work(site, run, f"job-{number}", shared)
+        # Had the workers taken turns, these polls would have expired first.
+        assert all([one.cancel() for one in older])

@@ -1,6 +1,6 @@
 // The signals that a run has got, and that its code has not taken yet.
 
-import { Unfit } from "../errors";
+import { Unfit, UsageError } from "../errors";
 import { decode, encode } from "../wire/protobuf";
 import type { Payload, Payloads } from "../wire/schema";
 import { pack, put, take } from "../wire/values";
@@ -8,6 +8,7 @@ import { marker, summarized, UNFIT_MARKER } from "./markers";
 import type { Operation } from "./operation";
 import type { Seen } from "./seen";
 import type { RunState } from "./state";
+import { Refusal } from "./unfit";
 
 /** A worker sends it to get a workflow task. The code never sees it. */
 export const WAKE_SIGNAL = "raftoral/wake";
@@ -53,7 +54,7 @@ export class Signals {
     if (this.isReading) run.refuse("the schema of a signal waits for I/O or a timer: move that check into a step");
     const arrival = this.unread.get(name)?.shift();
     if (!arrival) return;
-    if (run.seen) this.read(arrival, wait, run.seen);
+    if (run.seen) this.read(arrival, wait, run.seen).catch((error) => run.stall(error));
     else wait.complete({ payloads: [arrival.payload] });
   }
 
@@ -61,6 +62,7 @@ export class Signals {
   private async read(arrival: Arrival, wait: Operation, seen: Seen): Promise<void> {
     const { run } = this;
     const { name, id, payload } = arrival;
+    const refusal = new Refusal(run, `signal ${id}`);
     run.isAwake = true;
     this.isReading = true;
     try {
@@ -68,12 +70,20 @@ export class Signals {
       const reading = { pins: run, key: `signal ${id}` };
       const value = wait.schema ? await run.rules.validated(stored, wait.schema, `the signal '${name}'`, reading) : stored;
       if (run.mistake) return;
+      if (refusal.isRecorded()) refusal.repeat(undefined);
       seen.take(name, id, run.isReplaying);
       wait.end(value);
     } catch (error) {
       // If earlier code has read the signal, it is the schema that has changed.
-      if (error instanceof Unfit && !seen.wasTaken(id)) this.setAside(arrival, error);
-      else run.stall(error);
+      const isNew = !seen.wasTaken(id);
+      if (error instanceof Unfit && isNew) {
+        this.setAside(arrival, error);
+      } else {
+        if (error instanceof UsageError) throw error;
+        if (isNew && !run.rules.isStrict) refusal.record(error);
+        seen.take(name, id, run.isReplaying);
+        wait.end(undefined, refusal.repeat(error));
+      }
     }
     this.isReading = false;
   }

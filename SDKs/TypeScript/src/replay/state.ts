@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { ignore } from "../errors";
 import type { Logger, Schema } from "../options";
 import type { Init } from "../wire/protobuf";
-import { FORMAT_1, PIN_MARKER, type Pins } from "../wire/rules";
+import { FORMAT_1, notesOf, PIN_MARKER, type Pins } from "../wire/rules";
 import type * as api from "../wire/schema";
 import { pack, sizeOf } from "../wire/values";
 import type { Host } from "./host";
@@ -15,6 +15,7 @@ import type { Branch, Operation, Owner } from "./operation";
 import { Room } from "./room";
 import { Scheduler } from "./scheduler";
 import type { Seen } from "./seen";
+import { Refusal } from "./unfit";
 
 /** It slows all promises of Node.js 20 down, but only once it is used. */
 export const scopes = new AsyncLocalStorage<Branch>();
@@ -126,18 +127,26 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
     }
   }
 
-  /** From format 2 on, code never sees that a result is unfit: it would take work that has succeeded for failed. */
   read(operation: Operation, result: api.Payloads, schema?: Schema<unknown>): unknown {
     const { id, isStep } = operation;
     this.room.release(operation, sizeOf(result));
     const value = this.rules.unpack(result);
-    if (!schema) return value;
+    if (!schema && (!this.pins || operation.isUnwanted)) return value;
+    const refusal = new Refusal(this, id);
+    if (!schema) return refusal.isRecorded() ? Promise.reject(refusal.repeat(undefined, isStep)) : value;
     const reading = this.rules.validated(value, schema, `the value of ${id}`, { pins: this, key: id, isStep });
     if (this.rules.format === 1) return reading;
-    return reading.catch((error) => {
-      this.stall(error);
-      return new Promise(ignore);
-    });
+    const mayCatch = !this.rules.isStrict && !this.isReplaying && (!isStep || notesOf(result.payloads[0]).unfit);
+    const refuse = (error?: unknown): Promise<never> => {
+      try {
+        if (mayCatch) refusal.record(error);
+        return Promise.reject(refusal.repeat(error, isStep));
+      } catch (mistake) {
+        this.stall(mistake);
+        return new Promise(ignore);
+      }
+    };
+    return reading.then(refusal.isRecorded() ? () => refuse() : undefined, refuse);
   }
 
   pinned(key: string): api.Payload | undefined {

@@ -38,9 +38,24 @@ function logOnce(what: string, loss: string, logger: Logger = console): void {
   logger.warn(`${what} does not come back as it was stored: ${loss}. A strict app refuses this`);
 }
 
+interface Notes {
+  forms?: Form[];
+  /** The result of a step did not fit the schema of the very code that has made it. */
+  unfit?: boolean;
+}
+
+export function notesOf(payload?: Payload): Notes {
+  const notes = payload?.metadata[NOTES_KEY];
+  return notes ? JSON.parse(notes.toString()) : {};
+}
+
+export function withNotes(payload: Payload, notes: Notes): Payload {
+  const all = Buffer.from(JSON.stringify({ ...notesOf(payload), ...notes }));
+  return { ...payload, metadata: { ...payload.metadata, [NOTES_KEY]: all } };
+}
+
 function noted(payload: Payload, forms: Form[]): Payload {
-  if (!forms.length) return payload;
-  return { ...payload, metadata: { ...payload.metadata, [NOTES_KEY]: Buffer.from(JSON.stringify({ forms })) } };
+  return forms.length ? withNotes(payload, { forms }) : payload;
 }
 
 function issueText({ message, path }: { message: string; path?: readonly unknown[] }): string {
@@ -83,13 +98,13 @@ export class Rules {
   take(payload: Payload): unknown {
     if (this.format === 1) return take(payload);
     const encoding = encodingOf(payload);
-    const notes = payload.metadata[NOTES_KEY];
     if (payload.metadata[SEALED_NOTES_KEY]) throw new UsageError("a value is encoded: connect with the codec that wrote it");
-    // Bytes from elsewhere become a Buffer, which fits both types.
-    if (encoding === "binary/plain" && !notes) return ownBuffer(payload.data);
-    if (!encoding.startsWith("json/")) return take(payload);
+    if (encoding !== "binary/plain" && !encoding.startsWith("json/")) return take(payload);
     try {
-      return parse(payload.data.toString(), (notes && JSON.parse(notes.toString()).forms) ?? []);
+      const { forms } = notesOf(payload);
+      // Bytes from elsewhere become a Buffer, which fits both types.
+      if (encoding === "binary/plain") return forms ? take(payload) : ownBuffer(payload.data);
+      return parse(payload.data.toString(), forms ?? []);
     } catch (error) {
       throw new Unfit(`a stored value is malformed: ${(error as Error).message}. Send it again as JSON`);
     }

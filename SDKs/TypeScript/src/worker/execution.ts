@@ -6,10 +6,11 @@ import { Cancelled, UsageError } from "../errors";
 import type { ServeOptions } from "../options";
 import { PAUSE_SOURCE } from "../replay/events";
 import type { Step } from "../replay/operations";
+import { judged } from "../replay/unfit";
 import type { StepBody } from "../types";
 import { lengthOf } from "../wire/durations";
 import { ending, newFailure } from "../wire/failures";
-import { type PollActivityTaskQueueResponse, TimeoutType } from "../wire/schema";
+import { type Payloads, type PollActivityTaskQueueResponse, TimeoutType } from "../wire/schema";
 import { toJson } from "../wire/values";
 import { StepAttempt } from "./attempt";
 import { Emitter } from "./emitter";
@@ -131,10 +132,21 @@ export class Execution {
     }
     try {
       // Nobody reads the result of a compensation.
-      return { result: step.run.rules.pack([step.isCompensation ? undefined : value], `the result of ${step.name}`, logger) };
+      const result = step.run.rules.pack([step.isCompensation ? undefined : value], `the result of ${step.name}`, logger);
+      return { result: step.schema ? await this.judge(step, result) : result };
     } catch (error) {
       return unstorable(error);
     }
+  }
+
+  /** The compensation of a bound step needs the result, so that run stalls in any case. */
+  private judge(step: Step, result: Payloads): Payloads | Promise<Payloads> {
+    const [{ schema, isBound }, { rules }] = [step, step.run];
+    if (!schema || isBound || rules.format === 1 || rules.isStrict) return result;
+    return new Promise((resolve) => {
+      this.abandon = () => resolve(result);
+      step.enter(() => judged(rules, result, schema)).then(resolve);
+    });
   }
 
   private callBody(step: Step): Promise<unknown> {

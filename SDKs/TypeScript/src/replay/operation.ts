@@ -5,6 +5,7 @@ import type { Schema } from "../options";
 import type { Init } from "../wire/protobuf";
 import type { Command, Payloads } from "../wire/schema";
 import type { Moment } from "./ids";
+import type { ResultKind } from "./room";
 
 /** A scope, as its operations and the scopes within it see it. */
 export interface Branch {
@@ -41,6 +42,7 @@ export class Operation {
   /** Whether this process has called its body. */
   isEntered = false;
   inputByteCount = 0;
+  resultKind?: ResultKind;
   schema?: Schema<unknown>;
   /** Is asked whenever the code is blocked, if the run polls it. It calls `end` or `complete` if the wait is over. */
   poll?: () => void;

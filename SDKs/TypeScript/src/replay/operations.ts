@@ -45,6 +45,7 @@ export function checkStep(run: RunState, name: string, body: unknown, options?: 
 export class Activity extends Operation {
   declare readonly run: RunState;
   readonly attributes: Init<ScheduleActivityTaskCommandAttributes>;
+  readonly resultKind = "activity";
   readonly choosesPause: boolean;
   /** A step with the option `undo`. Its attempts end only with their bodies or their leases. */
   isBound = false;
@@ -153,6 +154,7 @@ export function ticketOf(input: Payloads): string {
 }
 
 export class Child extends Operation {
+  readonly resultKind = "child";
   workflowId = "";
   isAwaited = true;
   isStarted = false;

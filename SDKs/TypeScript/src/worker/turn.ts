@@ -177,7 +177,11 @@ export class Turn {
     let openCount = 0;
     let byteCount = 0;
     let isFull = false;
-    for (const operation of run.recorded.values()) openCount += Number(operation.isWork);
+    let resultByteCount = 0;
+    for (const operation of run.recorded.values()) {
+      openCount += Number(operation.isWork);
+      resultByteCount += run.room.expected(operation);
+    }
     const canPause = this.worker.client.limits.pausesSteps;
     for (const operation of run.unsent) {
       if (!operation.command || (operation.isWork && openCount >= OPEN_WORK_COUNT_MAX)) continue;
@@ -185,10 +189,13 @@ export class Turn {
         completion.forceCreateNewWorkflowTask = true;
         break;
       }
+      const expected = run.room.expected(operation);
+      const reserved = openCount && expected && resultByteCount + expected;
       // A deadline must begin, also while the work that it limits waits for room.
-      if (operation.isWork) isFull ||= !this.hasRoom(openCount, openCount && openCount + 1, byteCount + operation.inputByteCount);
-      if (operation.isWork ? isFull : !this.hasRoom(openCount, 0, byteCount)) continue;
+      if (operation.isWork) isFull ||= !this.hasRoom(openCount, reserved + byteCount + operation.inputByteCount);
+      if (operation.isWork ? isFull : !this.hasRoom(openCount, byteCount)) continue;
       openCount += Number(operation.isWork);
+      resultByteCount += expected;
       byteCount += operation.inputByteCount;
       if (operation instanceof Step && this.worker.steps.reserve(operation)) this.eagerCount++;
       if (!canPause && operation instanceof Activity && (operation.isBound || operation.choosesPause)) this.pausing = operation;
@@ -199,10 +206,10 @@ export class Turn {
   }
 
   /** Throws unless open work is left, which usually needs less room than is set aside for it. */
-  private hasRoom(openCount: number, resultCount: number, inputByteCount: number): boolean {
+  private hasRoom(openCount: number, addedByteCount: number): boolean {
     const { client } = this.worker;
     const eventShare = (this.task.startedEventId + EVENTS_OF_STEP * (openCount + 1)) / client.limits.historyEvents;
-    const byteCount = this.entry.run.room.expected(resultCount) + inputByteCount;
+    const byteCount = this.entry.run.room.byteCount + addedByteCount;
     const fits = Math.max(eventShare, byteCount / client.limits.historyBytes) <= HISTORY_SHARE_MAX;
     if (fits || openCount) return fits;
     client.learnLimits();

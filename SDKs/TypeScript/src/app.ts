@@ -104,6 +104,7 @@ export class App {
 
   /** @internal */
   async open(client: Client, worker?: Worker): Promise<Connection> {
+    const add = this.clients.announce(client);
     const disconnect = (): void => {
       this.clients.remove(client);
       client.channel.close();
@@ -116,7 +117,7 @@ export class App {
       disconnect();
       throw error;
     }
-    this.clients.add(client);
+    add();
     let closing: Promise<void> | undefined;
     return disposable({
       close: () => (closing ??= Promise.resolve(worker?.stop()).finally(disconnect)),

@@ -13,7 +13,7 @@ import { traceHeader } from "../wire/traces";
 import { put } from "../wire/values";
 import { type Client, codeOf } from "./client";
 import { type Owner, packSignal, RunHandle, rulesOf } from "./handle";
-import { checkOwner, findRun } from "./runs";
+import { checkOwner, checkReader, findRun } from "./runs";
 import { declareSchedule } from "./schedules";
 
 export type Body = (ctx: Context, ...args: unknown[]) => Promise<unknown>;
@@ -90,10 +90,11 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     return new RunHandle(this, id, client, run?.execution.runId ?? runId);
   }
 
-  private async startWithSignal(client: Client, id: string, request: Start): Promise<RunHandle> {
+  private async startWithSignal(client: Client, id: string, request: Start & { signalInput: api.Payloads }): Promise<RunHandle> {
     // The server gives the signal to whichever run has the id, so the check comes first.
     const known = this.chosen.id ? await findRun(client, id) : undefined;
     if (known && !(this.chosen.reuse && has(known, "closeTime"))) await checkOwner(client, this, known, ID_REMEDY);
+    if (known && !has(known, "closeTime")) await checkReader(client, id, request.signalInput);
     const { runId, started } = await client.ask("SignalWithStartWorkflowExecution", request);
     if (started || known?.execution.runId === runId) return new RunHandle(this, id, client, runId);
     return this.join(client, id, runId, `${ID_REMEDY}. That run has got the signal`);

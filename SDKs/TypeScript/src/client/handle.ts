@@ -8,7 +8,7 @@ import { has, type Init } from "../wire/protobuf";
 import { FORMAT_2, type Rules, STRICT } from "../wire/rules";
 import * as api from "../wire/schema";
 import { type Client, codeOf } from "./client";
-import { checkOwner, lastEvent } from "./runs";
+import { checkOwner, checkReader, lastEvent } from "./runs";
 import { readStream } from "./streams";
 
 const STATUSES: Record<number, Status> = {
@@ -117,6 +117,7 @@ export class RunHandle implements Handle<unknown> {
     const client = this.client();
     const [signalName, input] = await packSignal(this.#rules, client, signal, value);
     const request = { workflowExecution: this.execution(), signalName, input, requestId: randomUUID() };
+    await checkReader(client, this.id, input);
     await client.ask("SignalWorkflowExecution", request);
   }
 
@@ -145,7 +146,9 @@ export class RunHandle implements Handle<unknown> {
 
   async query<T>(name: string, args: unknown[] = []): Promise<T> {
     const query = { queryType: name, queryArgs: this.packList(args, `the query ${name}`) };
-    const answer = await this.client().ask("QueryWorkflow", { execution: this.execution(), query });
+    const client = this.client();
+    await checkReader(client, this.id, query.queryArgs);
+    const answer = await client.ask("QueryWorkflow", { execution: this.execution(), query });
     return this.#rules.unpack(answer.queryResult) as T;
   }
 
@@ -156,6 +159,7 @@ export class RunHandle implements Handle<unknown> {
       meta: { updateId: id ?? randomUUID(), identity: client.identity },
       input: { name, args: this.packList(args, `the update ${name}`) },
     };
+    await checkReader(client, this.id, request.input.args);
     let answer: Pick<api.UpdateWorkflowExecutionResponse, "outcome" | "stage" | "updateRef"> | undefined;
     while (!answer || !has(answer, "outcome")) {
       if (answer && answer.stage >= api.UpdateWorkflowExecutionLifecycleStage.ACCEPTED) {

@@ -1,11 +1,11 @@
 // The stores of all `AsyncLocalStorage` objects. A step sees those of its function, and a function sees those of no caller.
 
 import { AsyncResource } from "node:async_hooks";
-import { clearStores } from "./runtime";
+import { bareResource, laterBareResource } from "./runtime";
 
 /** The stores as they were when it was made. */
 export class Variables {
-  readonly resource = new AsyncResource("raftoral");
+  constructor(private readonly resource = new AsyncResource("raftoral")) {}
 
   /** Each call has a resource of its own, because `enterWith` changes the current one. */
   enter<T>(work: () => T): T {
@@ -13,8 +13,12 @@ export class Variables {
   }
 }
 
-const root = new Variables();
-clearStores(root.resource);
+let root = new Variables(bareResource());
+
+/** Drops what is left of the stores within which this package was loaded. It precedes the first function. */
+export async function leaveStores(): Promise<void> {
+  root = new Variables(await detached(laterBareResource));
+}
 
 /** Calls `work` without the stores of the caller. */
 export function detached<T>(work: () => T): T {

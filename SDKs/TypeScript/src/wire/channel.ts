@@ -10,6 +10,7 @@ import { decode } from "./protobuf";
 import type { Messages } from "./schema";
 import type { Settings } from "./settings";
 import { refusesSize } from "./statuses";
+import { Roster } from "./tables";
 
 // The connections of one client. Further calls wait for room.
 const LINK_COUNT_MAX = 200;
@@ -54,6 +55,7 @@ const ANSWERS: Record<string, keyof Messages> = {};
 
 /** Each attempt sends the same bytes, and so the same request id. */
 class Call {
+  serial = 0;
   private link?: Link;
   private stream?: Stream;
   private pause = 10;
@@ -131,7 +133,7 @@ class Call {
 
 export class Channel {
   readonly peers = new Peers(this.settings);
-  readonly calls = new Set<Call>();
+  readonly calls = new Roster<Call>();
   unavailableCount = 0;
   /** The changes of the node since the last answer. */
   changeCount = 0;

@@ -3,6 +3,7 @@
 import type { Socket } from "node:net";
 import { DynamicTable, decodeHeaders, encodeHeaders } from "./hpack";
 import { FRAME_BYTE_COUNT_MAX, Link, STREAM_ID_MAX, type Stream, WINDOW_BYTE_COUNT } from "./link";
+import { Table } from "./tables";
 
 enum Frame {
   data = 0,
@@ -62,7 +63,7 @@ export class FrameLink extends Link {
   private input = NOTHING;
   private isAttached = false;
   private errorCode = NO_ERROR;
-  private readonly streams = new Map<number, Stream>();
+  private readonly streams = new Table<number, Stream>();
   private readonly table = new DynamicTable();
   private readonly heads = new Map<string, { timeout: number; token: string; block: Buffer }>();
   private readonly blocks = new Map<string, Record<string, string>>();

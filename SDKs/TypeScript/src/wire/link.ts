@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import type { Peers } from "./peers";
 import { CODES, HTTP_CODES, RESET_CODES } from "./statuses";
+import { Roster } from "./tables";
 import { SMALL_BYTE_COUNT_MAX, Uplink } from "./uplink";
 
 // One answer of the server.
@@ -24,6 +25,7 @@ export const UNSENT = "UNSENT";
 export type Done = (code: string, content: Buffer | string) => void;
 
 export class Stream {
+  serial = 0;
   /** It has none until it begins. */
   id = 0;
   deadline = 0;
@@ -62,7 +64,7 @@ export abstract class Link {
   /** Whether the peer has sent its settings. */
   protected isGreeted = false;
   protected lacksAlpn = false;
-  protected readonly calls = new Set<Stream>();
+  protected readonly calls = new Roster<Stream>();
   // The small and the large calls that have unsent bytes.
   private readonly urgent = new Set<Stream>();
   private readonly uploads = new Set<Stream>();

@@ -1,6 +1,7 @@
 // The runs that a worker keeps between their tasks. The promises of an evicted run never settle, so none of its code runs.
 
 import type { Run } from "../replay/run";
+import { Table } from "../wire/tables";
 
 const CACHED_RUN_COUNT = 1_000;
 // The histories of all cached runs.
@@ -15,7 +16,7 @@ export interface Entry {
 
 export class Cache {
   /** The first was unused for longest. */
-  readonly entries = new Map<string, Entry>();
+  readonly entries = new Table<string, Entry>();
   private byteCount = 0;
 
   constructor(readonly countMax = CACHED_RUN_COUNT) {}

@@ -44,6 +44,7 @@ export interface Executor {
 export class Execution {
   readonly task = this.lease.task;
   readonly arrived = performance.now();
+  serial = 0;
   abortion?: keyof typeof REASONS;
   /** What a compensation has met that needs a key which nobody knows. */
   unknownKey?: Error;

@@ -9,6 +9,7 @@ import { detached } from "../replay/variables";
 import { duration } from "../wire/durations";
 import { has, type Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
+import { Table } from "../wire/tables";
 import { Cache } from "./cache";
 import { Disturbances } from "./disturbances";
 import { COMPLETE, queryResult, Turn, type TurnHost, type WorkflowTask } from "./turn";
@@ -26,7 +27,7 @@ interface RunsHost extends TurnHost {
 
 export class Runs {
   readonly cache = new Cache(this.worker.options.cache);
-  readonly turns = new Map<string, Turn>();
+  readonly turns = new Table<string, Turn>();
   readonly disturbances = new Disturbances(this.worker);
   /** The encoded fields that all completions have, without and with the cache. */
   readonly plainFields: Buffer;

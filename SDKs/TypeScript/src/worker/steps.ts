@@ -5,6 +5,7 @@ import type { Operation } from "../replay/operation";
 import { Step, ticketOf } from "../replay/operations";
 import { lengthOf } from "../wire/durations";
 import type { PollActivityTaskQueueResponse } from "../wire/schema";
+import { Roster } from "../wire/tables";
 import { Execution, type Executor } from "./execution";
 import { Lease } from "./lease";
 import { openCountOf, type Poller, Polls } from "./polls";
@@ -14,7 +15,7 @@ const SURPLUS_MILLISECONDS_MAX = 5_000;
 
 export class Steps {
   /** Each until its outcome is reported. */
-  readonly attempts = new Set<Execution>();
+  readonly attempts = new Roster<Execution>();
   readonly polls: Polls<"PollActivityTaskQueue">[] = [];
   reservedCount = 0;
   /** Those without a slot. */

@@ -15,6 +15,7 @@ import { detached } from "../replay/variables";
 import { newFailure } from "../wire/failures";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
+import type { Table } from "../wire/tables";
 import type { Cache, Entry } from "./cache";
 import type { Disturbances } from "./disturbances";
 
@@ -44,7 +45,7 @@ export interface TurnHost extends Host {
 interface Shared {
   readonly worker: TurnHost;
   readonly cache: Cache;
-  readonly turns: Map<string, Turn>;
+  readonly turns: Table<string, Turn>;
   readonly disturbances: Disturbances;
   readonly plainFields: Buffer;
   readonly stickyFields: Buffer;

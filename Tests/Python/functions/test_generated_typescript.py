@@ -3,6 +3,7 @@
 import json
 import subprocess
 
+from compatibility.releases import RELEASES, unpack
 from functions.sites import IS_LONG, needs_raftoral, node_command
 from support.nodes import PATIENCE
 from support.reference_data import REPOSITORY
@@ -30,4 +31,7 @@ def test_the_single_rules_hold(program, processes, address, tmp_path, monkeypatc
         assert code == 0, error
     monkeypatch.setenv("PATH", str(program.parent), prepend=":")
     monkeypatch.setenv("RAFTORAL_ADDRESS", address)
-    assert "# fail 0" in output(tmp_path, *node_command(), "--test-reporter=tap", FOLDER / "replay.test.js")
+    unpack(next(RELEASES.glob("*/raftoral-0.5.0*.tgz")), tmp_path / "released")
+    monkeypatch.setenv("RELEASED", str(tmp_path / "released/package"))
+    for name in "replay.test.js", "upgrade.test.js":
+        assert "# fail 0" in output(tmp_path, *node_command(), "--test-reporter=tap", FOLDER / name)

@@ -12,3 +12,7 @@ def test_a_function_gives_one_ledger_alone_among_bad_neighbours_and_with_any_cac
     report = json.loads(output(tmp_path, *command_of("typescript", "isolation"), options))
     print(report)
     assert report["faults"] == [] and report["entries"] and report["neighbours"]
+
+
+def test_no_function_sees_the_stores_of_the_request_that_has_loaded_the_package(address, tmp_path):
+    assert json.loads(output(tmp_path, *command_of("typescript", "late_load"), address)) == ["acme", "none", "none"]

@@ -21,7 +21,7 @@ function newNode(dice, depth) {
 
 /** The ledger that a node must give. */
 function expected({ kind, name, parts }, seen) {
-  const inner = { tenant: name, child: "nobody" }[kind] ?? seen;
+  const inner = { tenant: name, child: "the server" }[kind] ?? seen;
   const own = !parts.length || kind === "saga" ? [`${name} ${seen}`] : [];
   return [...own, ...parts.flatMap((part) => expected(part, inner))];
 }
@@ -109,7 +109,7 @@ async function trial(address, programs, cache, kinds) {
   const signal = AbortSignal.timeout(PATIENCE_MILLISECONDS);
   const good = async (program, index) => {
     await tenants.run(`caller ${index}`, async () => (await generated.start(index, [program])).result({ signal }));
-    const [seen, right] = [ledger.get(index), expected(program, "nobody")].map((entries) => entries.sort().join());
+    const [seen, right] = [ledger.get(index), expected(program, "the server")].map((entries) => entries.sort().join());
     if (seen !== right) faults.push({ cache, kinds, seen, right });
     counts.runs++;
     counts.entries += ledger.get(index).length;

@@ -15,4 +15,4 @@ def test_a_function_gives_one_ledger_alone_among_bad_neighbours_and_with_any_cac
 
 
 def test_no_function_sees_the_stores_of_the_request_that_has_loaded_the_package(address, tmp_path):
-    assert json.loads(output(tmp_path, *command_of("typescript", "late_load"), address)) == ["acme", "none", "none"]
+    assert json.loads(output(tmp_path, *command_of("typescript", "late_load"), address)) == ["none", "none"]

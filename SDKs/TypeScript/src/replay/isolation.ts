@@ -1,9 +1,10 @@
 // Functions use native promises. They execute one at a time in a macrotask of their own, so whatever happens then is their doing.
 
 import { absorbRejections, blocked, releaseRejections } from "./runtime";
-import { detached } from "./variables";
+import { Variables } from "./variables";
 
 interface Job {
+  variables: Variables;
   work(): Promise<unknown>;
   resolve(value: unknown): void;
   reject(error: unknown): void;
@@ -22,7 +23,7 @@ async function open(): Promise<void> {
   absorbRejections();
   for (const job of waiting.splice(0)) {
     try {
-      const value = await detached(job.work);
+      const value = await job.variables.enter(job.work);
       reports.push(() => job.resolve(value));
     } catch (error) {
       reports.push(() => job.reject(error));
@@ -44,7 +45,7 @@ function schedule(): void {
 }
 
 /** `work` must await only promises and ticks. All of those run between two immediates. */
-export function isolated<T>(work: () => Promise<T>): Promise<T> {
-  if (!waiting.length) detached(schedule);
-  return new Promise((resolve, reject) => waiting.push({ work, resolve, reject }));
+export function isolated<T>(work: () => Promise<T>, variables = new Variables()): Promise<T> {
+  if (!waiting.length) schedule();
+  return new Promise((resolve, reject) => waiting.push({ variables, work, resolve, reject }));
 }

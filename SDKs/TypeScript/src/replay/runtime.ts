@@ -1,14 +1,12 @@
 // All that depends on how Node.js, Bun and Deno work inside. `checkRuntime` tests it when an app begins to serve.
 
-import { AsyncResource } from "node:async_hooks";
 import type { EventEmitter } from "node:events";
-import { MessageChannel } from "node:worker_threads";
 import { ignore, intended, UsageError } from "../errors";
 
 type Listener = (...details: unknown[]) => void;
 const REJECTION = "unhandledRejection";
 const events: EventEmitter = process;
-const { Bun, Deno } = globalThis as { Bun?: { main: string }; Deno?: { internal: symbol } };
+const { Bun, Deno } = globalThis as { Bun?: { main: string }; Deno?: object };
 
 // Bun runs the first tick of a process before the microtasks that are queued.
 process.nextTick(ignore);
@@ -118,28 +116,6 @@ export function absorbRejections(): void {
 
 export function releaseRejections(): void {
   if (!--guardCount) unguard();
-}
-
-/** A framework may load this package within a request. No public call leaves the stores of all `AsyncLocalStorage` objects. */
-export function bareResource(): AsyncResource {
-  const resource = new AsyncResource("raftoral").runInAsyncScope(() => {
-    if (Deno) Reflect.get(Deno, Deno.internal)?.core?.setAsyncContext?.(undefined);
-    return new AsyncResource("raftoral");
-  });
-  for (const key of Object.getOwnPropertySymbols(resource)) {
-    if (key.description === "kResourceStore" || key.description === "context_frame") Reflect.set(resource, key, undefined);
-  }
-  return resource;
-}
-
-/** Bun hides the stores of a resource, but calls the listener of a port without any. */
-export async function laterBareResource(): Promise<AsyncResource> {
-  if (!Bun) return bareResource();
-  const { port1, port2 } = new MessageChannel();
-  return new Promise<AsyncResource>((resolve) => {
-    port1.once("message", () => resolve(bareResource()));
-    port2.postMessage(0);
-  }).finally(() => port1.close());
 }
 
 /** Remembers who has called `callee`. The result formats that on demand, as `shop.ts:12`, or is empty if it is unknown. */

@@ -5,7 +5,7 @@ import { feed } from "../replay/feed";
 import { isolated } from "../replay/isolation";
 import { Step, ticketOf } from "../replay/operations";
 import { Run } from "../replay/run";
-import { detached } from "../replay/variables";
+import { Variables } from "../replay/variables";
 import { duration } from "../wire/durations";
 import { has, type Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
@@ -26,6 +26,8 @@ interface RunsHost extends TurnHost {
 }
 
 export class Runs {
+  /** The stores around `serve`, with which each function begins. */
+  readonly variables = new Variables();
   readonly cache = new Cache(this.worker.options.cache);
   readonly turns = new Table<string, Turn>();
   readonly disturbances = new Disturbances(this.worker);
@@ -53,7 +55,7 @@ export class Runs {
     return new Promise((resolve) => {
       this.release(task.workflowExecution.runId);
       this.shortcuts.set(task.workflowExecution.runId, { resolve, seen: sent });
-      detached(() => this.take(task, sent));
+      this.variables.enter(() => this.take(task, sent));
     });
   }
 
@@ -101,7 +103,7 @@ export class Runs {
     const run = new Run(this.worker, workflowId, true);
     try {
       const events = await this.worker.client.history({ execution: { workflowId, runId } });
-      await isolated(() => feed(run, events));
+      await isolated(() => feed(run, events), this.variables);
       if (!runId) this.cache.put(`copy ${workflowId}`, { run, byteCount: run.room.byteCount, startedId: 0 });
     } catch (error) {
       run.stall(error);
@@ -135,7 +137,10 @@ export class Runs {
     const entry = this.cache.entries.get(runId);
     const isCurrent = entry && !task.history.events.length && entry.startedId === task.previousStartedEventId;
     const run = isCurrent && !entry.run.mistake ? entry.run : await this.replay(workflowId, runId);
-    const { resultType, answer, errorMessage } = await isolated(async () => queryResult(run, task.query, error ?? run.mistake));
+    const { resultType, answer, errorMessage } = await isolated(
+      async () => queryResult(run, task.query, error ?? run.mistake),
+      this.variables,
+    );
     await this.worker.client.ask("RespondQueryTaskCompleted", {
       taskToken: task.taskToken,
       completedType: resultType,

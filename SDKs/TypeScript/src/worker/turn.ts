@@ -11,7 +11,7 @@ import type { Operation } from "../replay/operation";
 import { Activity, Step, Wait } from "../replay/operations";
 import { HISTORY_SHARE_MAX } from "../replay/room";
 import { Run } from "../replay/run";
-import { detached } from "../replay/variables";
+import type { Variables } from "../replay/variables";
 import { newFailure } from "../wire/failures";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
@@ -44,6 +44,7 @@ export interface TurnHost extends Host {
 /** What the workflow tasks of a worker share. */
 interface Shared {
   readonly worker: TurnHost;
+  readonly variables: Variables;
   readonly cache: Cache;
   readonly turns: Table<string, Turn>;
   readonly disturbances: Disturbances;
@@ -54,9 +55,9 @@ interface Shared {
 }
 
 /** It stands outside of `Turn`, so that the callback of a cached run does not keep a task in memory. */
-function newEntry({ worker, disturbances }: Shared, { workflowId, runId }: api.WorkflowExecution): Entry {
+function newEntry({ worker, disturbances, variables }: Shared, { workflowId, runId }: api.WorkflowExecution): Entry {
   const run = new Run(worker, workflowId);
-  run.onDisturbed = (error) => detached(() => disturbances.add(run, runId, error));
+  run.onDisturbed = (error) => variables.enter(() => disturbances.add(run, runId, error));
   return { run, byteCount: 0, startedId: 0 };
 }
 
@@ -110,7 +111,7 @@ export class Turn {
     try {
       const isWhole = !task.nextPageToken.length && !client.settings.codec && (this.entry.startedId || this.firstId === 1);
       const events = isWhole ? task.history.events : await this.load();
-      const completion = await isolated(() => this.decide(events));
+      const completion = await isolated(() => this.decide(events), runs.variables);
       if (this.pausing) await client.requirePauses(`the step ${this.pausing.id}`, worker.app.lease, this.pausing.isBound);
       const common = runs.cache.countMax && !worker.isStopping ? runs.stickyFields : runs.plainFields;
       const data = await client.seal(COMPLETE, client.encode(COMPLETE, completion, common));

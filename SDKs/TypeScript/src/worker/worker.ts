@@ -8,7 +8,6 @@ import { ignore, UsageError } from "../errors";
 import type { ServeOptions } from "../options";
 import type { Host } from "../replay/host";
 import type { Step } from "../replay/operations";
-import { detached, leaveStores } from "../replay/variables";
 import type { StepBody } from "../types";
 import { milliseconds } from "../wire/durations";
 import type { Init } from "../wire/protobuf";
@@ -91,12 +90,6 @@ export class Worker implements Host {
   async start(): Promise<void> {
     if (this.app.onMaxAttempts === "pause") await this.client.requirePauses(`the app '${this.app.queue}'`, CONNECT_MILLISECONDS);
     if (this.isDeployed) for (const definition of this.app.definitions.values()) await definition.declareSchedule(this.client);
-    await leaveStores();
-    // Whatever the timers and polls begin would inherit the stores of this caller.
-    detached(() => this.begin());
-  }
-
-  private begin(): void {
     const taker = { take: this.runs.take.bind(this.runs), poll: () => this.poll() };
     this.steps.start(this.queues);
     for (const queue of [{ name: this.app.queue }, ...(this.runs.cache.countMax ? [this.stickyQueue] : [])]) {

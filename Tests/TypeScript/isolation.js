@@ -3,6 +3,7 @@
 
 const { AsyncLocalStorage } = require("node:async_hooks");
 const { randomUUID } = require("node:crypto");
+const { Readable } = require("node:stream");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { App, Failed } = require("raftoral");
 const { Dice } = require("./dice");
@@ -30,7 +31,8 @@ function defineGenerated(app, ledger) {
   const generated = app.function("generated", async (ctx, owner, nodes) => {
     const write = (name, seen = tenant()) => void ledger.get(owner).push(`${name} ${seen}`);
     const sequence = async (parts) => {
-      for (const part of parts) await calls[part.kind](part);
+      // A stream continues by ticks.
+      for await (const part of parts.length > 1 ? Readable.from(parts) : parts) await calls[part.kind](part);
     };
     const calls = {
       step: ({ name }) => ctx.step(name, () => sleep(1).then(() => write(name))),

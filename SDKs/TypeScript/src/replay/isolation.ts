@@ -1,6 +1,6 @@
 // Functions use native promises. They execute one at a time in a macrotask of their own, so whatever happens then is their doing.
 
-import { absorbRejections, blocked, releaseRejections } from "./runtime";
+import { absorbRejections, blocked, releaseRejections, watchTicks } from "./runtime";
 import { Variables } from "./variables";
 
 interface Job {
@@ -21,6 +21,7 @@ export function isIsolated(): boolean {
 async function open(): Promise<void> {
   isOpen = true;
   absorbRejections();
+  const unwatch = watchTicks();
   for (const job of waiting.splice(0)) {
     try {
       const value = await job.variables.enter(job.work);
@@ -31,6 +32,7 @@ async function open(): Promise<void> {
       await blocked();
     }
   }
+  unwatch();
 }
 
 function close(): void {

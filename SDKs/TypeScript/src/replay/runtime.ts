@@ -11,9 +11,36 @@ const { Bun, Deno } = globalThis as { Bun?: { main: string }; Deno?: object };
 // Bun runs the first tick of a process before the microtasks that are queued.
 process.nextTick(ignore);
 
-/** Resolves when the code is blocked: a tick that a microtask has queued follows all further microtasks. */
+let hasTicked = false;
+
+function ownTick(callback: () => void): void {
+  const before = hasTicked;
+  process.nextTick(callback);
+  hasTicked = before;
+}
+
+/** Resolves when no microtask is left: a tick that a microtask has queued follows all further microtasks. */
 export function blocked(): Promise<void> {
-  return new Promise((resolve) => Promise.resolve().then(() => process.nextTick(resolve)));
+  return new Promise((resolve) => Promise.resolve().then(() => ownTick(resolve)));
+}
+
+/** Streams and other libraries continue by ticks, and no public call tells whether any is queued. Returns what ends the watch. */
+export function watchTicks(): () => void {
+  const outer = process.nextTick;
+  process.nextTick = (...args) => {
+    hasTicked = true;
+    outer.apply(process, args);
+  };
+  return () => {
+    process.nextTick = outer;
+  };
+}
+
+/** Whether watched code has queued a tick since the last call. */
+export function takeTicks(): boolean {
+  const result = hasTicked;
+  hasTicked = false;
+  return result;
 }
 
 function absorb(reason: unknown): void {

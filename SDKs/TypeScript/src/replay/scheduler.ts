@@ -4,7 +4,7 @@ import { ignore, UsageError } from "../errors";
 import type { Moment } from "./ids";
 import { isIsolated, isolated } from "./isolation";
 import type { Operation } from "./operation";
-import { absorbRejections, blocked, releaseRejections } from "./runtime";
+import { absorbRejections, blocked, releaseRejections, takeTicks } from "./runtime";
 
 // Waits that end between two events. A function that has more is in a busy loop.
 const ROUND_COUNT_MAX = 100_000;
@@ -12,9 +12,10 @@ const ROUND_COUNT_MAX = 100_000;
 const REJECTION_COUNT_MAX = 10_000;
 export const IO_REMEDY =
   "a durable function runs again after a restart, so it must await only its context: move I/O and timers into a step, " +
-  "and also each limiter, lock or promise that runs share";
+  "and also each limiter, lock or promise that runs share. Use native promises, because libraries such as Bluebird use timers";
 
 export abstract class Scheduler {
+  abstract readonly rules: { readonly format: number };
   readonly open = new Map<string, Operation>();
   readonly polled = new Set<Operation>();
   moment: Moment = { first: 0, last: 0 };
@@ -70,6 +71,7 @@ export abstract class Scheduler {
         if (round > ROUND_COUNT_MAX)
           this.refuse("the function is in a loop that waits for nothing: throw Cancelled again, or sleep");
         await blocked();
+        if (takeTicks() && this.rules.format > 1) continue;
         this.isAwake = false;
         if (!this.mistake) this.advance();
       }

@@ -4,6 +4,7 @@ const { deepStrictEqual: equal, match, ok, rejects } = require("node:assert");
 const { AsyncLocalStorage } = require("node:async_hooks");
 const { execFile } = require("node:child_process");
 const { randomUUID } = require("node:crypto");
+const { Readable } = require("node:stream");
 const { test } = require("node:test");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { promisify } = require("node:util");
@@ -138,6 +139,22 @@ test("a run that is woken from outside shows as stuck, although it also waits fo
   // Each of 3 disturbances is logged, and so is each task that fails.
   await until(() => logged.length > 6);
   match(await command("workflow", "describe", run.id), /stuck:.*only the function itself/);
+});
+
+test("a deadline never overtakes a result that is on its way through a library", async () => {
+  const body = (pass) => async (ctx, seen) => seen.push(await Promise.race([work(ctx).then(pass), ctx.sleep("1h")]));
+  const byTicks = async (value) => (await Readable.from([value]).toArray())[0];
+  const byImmediate = (value) => new Promise((resolve) => setImmediate(resolve, value));
+  const byTimer = (value) => sleep(30, value);
+  for (const pass of [byTicks, byImmediate, byTimer]) {
+    const run = new OneRun();
+    await deployed(run, body(pass));
+    run.complete(run.openSteps()[0], "paid");
+    if (pass === byTimer) run.signal("raftoral/wake");
+    run.add("timerFired", { startedEventId: run.openTimers()[0].id });
+    if (pass !== byTicks) match(String((await deployed(new OneRun(run.events), body(pass))).stall), /await only its context/);
+    equal(await deployed(run, body(byTicks), { lease: "1s" }), { answer: ["paid"] });
+  }
 });
 
 test("a call uses the connection of its block, its start or its worker", async (t) => {

@@ -9,9 +9,14 @@ import { rulesOf } from "./formats";
 import { PATCH_MARKER, SEEN_MARKER, UNFIT_MARKER, WAIT_MARKER } from "./markers";
 import type { Run } from "./run";
 import { Seen, type SeenRecord } from "./seen";
+import { WAKE_SIGNAL } from "./signals";
 import { Verdict } from "./verdict";
 
 const { MARKER_RECORDED, WORKFLOW_TASK_SCHEDULED, WORKFLOW_TASK_STARTED, WORKFLOW_TASK_COMPLETED } = EventType;
+// The pauses within one workflow task. Its further events follow at once.
+const PAUSE_COUNT_MAX = 16;
+// What usually races with the work of a function.
+const RIVALS = [EventType.TIMER_FIRED, EventType.WORKFLOW_EXECUTION_SIGNALED];
 
 function readMarker(run: Run, { eventId, userMetadata: { summary }, markerRecordedEventAttributes }: HistoryEvent): void {
   const { markerName, details } = markerRecordedEventAttributes;
@@ -32,26 +37,65 @@ function lookAhead(run: Run, events: HistoryEvent[]): void {
   for (const event of events) if (event.eventType === MARKER_RECORDED) readMarker(run, event);
 }
 
-/** The first call takes the whole history. Later ones skip what the run has read. Call it within `isolated`. */
-export async function feed(run: Run, events: HistoryEvent[]): Promise<void> {
-  if (run.mistake) throw run.mistake;
-  // A workflow task has decided on all events before its completion.
-  let decidedId = 0;
-  for (const event of events) if (event.eventType === WORKFLOW_TASK_COMPLETED) decidedId = event.eventId;
-  if (decidedId) run.hasRecordedRules = true;
-  if (!run.readId) lookAhead(run, events);
-  // The later tasks of a cached run are those of this very code.
-  const verdict = !run.readId && decidedId && run.seen ? new Verdict(run, run.seen, events, decidedId) : undefined;
-  for (const event of events) {
-    const { eventId, eventType } = event;
-    if (eventId <= run.readId) continue;
-    if (eventType !== WORKFLOW_TASK_SCHEDULED && eventType !== WORKFLOW_TASK_STARTED) run.readId = eventId;
-    run.isReplaying = eventId <= decidedId || eventType === EventType.WORKFLOW_EXECUTION_UPDATE_ACCEPTED;
-    run.seen?.wokenBy(eventId);
-    apply(run, event);
-    if (run.isAwake) await run.settle();
-    verdict?.observe(event);
+/** The first feed of a run takes the whole history. Later ones skip what the run has read. */
+export class Feed {
+  /** A workflow task has decided on all events before its completion. */
+  private readonly decidedId: number = 0;
+  private readonly verdict?: Verdict;
+  private index = 0;
+
+  constructor(
+    readonly run: Run,
+    private readonly events: HistoryEvent[],
+    private pauseCount = PAUSE_COUNT_MAX,
+  ) {
+    for (const event of events) if (event.eventType === WORKFLOW_TASK_COMPLETED) this.decidedId = event.eventId;
+    if (this.decidedId) run.hasRecordedRules = true;
+    // The later tasks of a cached run are those of this very code.
+    if (run.readId) return;
+    lookAhead(run, events);
+    if (this.decidedId && run.seen) this.verdict = new Verdict(run, run.seen, events, this.decidedId);
+    run.awaitsVerdict = this.verdict !== undefined;
   }
-  run.isReplaying = false;
-  verdict?.conclude();
+
+  /** Whether a worker has seen the code continue without an event, since the last workflow task. */
+  showsDisturbance(): boolean {
+    return this.events.some(
+      (event) => event.eventId > this.decidedId && event.workflowExecutionSignaledEventAttributes.signalName === WAKE_SIGNAL,
+    );
+  }
+
+  /**
+   * Call it within `isolated`, until it returns true. It pauses where a new event could overtake a callback from outside for
+   * which the code waits: a deadline would then win against work that has ended in time.
+   */
+  async advance(): Promise<boolean> {
+    const { run, events, decidedId, verdict } = this;
+    if (run.mistake) throw run.mistake;
+    for (let wokenId = 0; this.index < events.length; this.index++) {
+      const event = events[this.index];
+      const { eventId, eventType } = event;
+      if (eventId <= run.readId) continue;
+      const mayOvertake = wokenId && eventId > decidedId && (wokenId < decidedId || RIVALS.includes(eventType));
+      if (mayOvertake && !run.outcome && this.pauseCount-- > 0) return false;
+      if (eventType !== WORKFLOW_TASK_SCHEDULED && eventType !== WORKFLOW_TASK_STARTED) run.readId = eventId;
+      run.isReplaying = eventId <= decidedId || eventType === EventType.WORKFLOW_EXECUTION_UPDATE_ACCEPTED;
+      run.seen?.wokenBy(eventId);
+      apply(run, event);
+      if (run.isAwake) {
+        wokenId = eventId;
+        await run.settle();
+      }
+      verdict?.observe(event);
+    }
+    run.isReplaying = false;
+    verdict?.conclude();
+    run.awaitsVerdict = false;
+    return true;
+  }
+}
+
+/** For a replay that decides nothing, and so needs no pause. */
+export async function feed(run: Run, events: HistoryEvent[]): Promise<void> {
+  await new Feed(run, events, 0).advance();
 }

@@ -34,6 +34,8 @@ export class Run extends RunState {
   readId = 0;
   /** Whether a completed workflow task has recorded its rules. */
   hasRecordedRules = false;
+  /** Its replay has not ended, so the code may yet turn out not to fit. */
+  awaitsVerdict = false;
   /** The summary of its last marker of a wait. */
   recordedWaits = "";
 

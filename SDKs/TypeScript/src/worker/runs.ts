@@ -116,7 +116,7 @@ export class Runs {
     const { workflowId, runId } = task.workflowExecution;
     const search = (run?: Run): Step | undefined => {
       // Code that does not fit may have given the body other values.
-      if (run?.mistake && run.rules.format > 1) return undefined;
+      if (run?.awaitsVerdict || (run?.mistake && run.rules.format > 1)) return undefined;
       const step = run?.open.get(task.activityId);
       return step instanceof Step && step.ticket === ticketOf(task.input) ? step : undefined;
     };

@@ -2,7 +2,7 @@
 
 import type { Client } from "../client/client";
 import { type CallError, ignore, Mismatch, UsageError } from "../errors";
-import { feed } from "../replay/feed";
+import { Feed } from "../replay/feed";
 import { flagsOf } from "../replay/formats";
 import type { Host } from "../replay/host";
 import { isolated } from "../replay/isolation";
@@ -17,7 +17,7 @@ import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import type { Table } from "../wire/tables";
 import type { Cache, Entry } from "./cache";
-import type { Disturbances } from "./disturbances";
+import { type Disturbances, expose, RECURRENCE_MILLISECONDS_MAX } from "./disturbances";
 
 // The steps, children and sent signals that a run has open. Further ones wait in the worker.
 const OPEN_WORK_COUNT_MAX = 1_000;
@@ -111,7 +111,8 @@ export class Turn {
     try {
       const isWhole = !task.nextPageToken.length && !client.settings.codec && (this.entry.startedId || this.firstId === 1);
       const events = isWhole ? task.history.events : await this.load();
-      const completion = await isolated(() => this.decide(events), runs.variables);
+      const feed = this.feedOf(events);
+      const completion = (await isolated(() => this.decide(feed), runs.variables)) ?? (await this.resume(feed));
       if (this.pausing) await client.requirePauses(`the step ${this.pausing.id}`, worker.app.lease, this.pausing.isBound);
       const common = runs.cache.countMax && !worker.isStopping ? runs.stickyFields : runs.plainFields;
       const data = await client.seal(COMPLETE, client.encode(COMPLETE, completion, common));
@@ -140,16 +141,35 @@ export class Turn {
     return [...earlier, ...history.events, ...later].filter((event) => event.eventId <= startedEventId);
   }
 
-  private async decide(events: api.HistoryEvent[]): Promise<Completion> {
+  private feedOf(events: api.HistoryEvent[]): Feed {
     const { task, entry } = this;
-    const { run } = entry;
     const last = events.at(-1);
     if (last?.eventId !== task.startedEventId || events.length !== last.eventId - (entry.startedId ? this.firstId : 1) + 1) {
       throw new Error("the history has a gap, as it can after a restore; the next attempt reads it again");
     }
     entry.byteCount = last.workflowTaskStartedEventAttributes.historySizeBytes;
     this.runs.disturbances.check(this.runId);
-    await feed(run, events);
+    return new Feed(entry.run, events);
+  }
+
+  private async resume(feed: Feed): Promise<Completion> {
+    const { runs, entry } = this;
+    const isSuspect = feed.showsDisturbance() || (!entry.startedId && runs.disturbances.has(this.runId));
+    let span = isSuspect ? Math.min(RECURRENCE_MILLISECONDS_MAX, this.worker.app.lease / 2) : 0;
+    for (;;) {
+      // Each pause leaves half of the time to the later ones.
+      span /= 2;
+      await expose(entry.run, performance.now() + span);
+      const completion = await isolated(() => this.decide(feed), runs.variables);
+      if (completion) return completion;
+    }
+  }
+
+  /** None if the feed has paused. */
+  private async decide(feed: Feed): Promise<Completion | undefined> {
+    const { task } = this;
+    const { run } = this.entry;
+    if (!(await feed.advance())) return undefined;
     const completion: Completion = { taskToken: task.taskToken, commands: [] };
     if (!run.hasRecordedRules) completion.sdkMetadata = { sdkName: "raftoral-typescript", langUsedFlags: flagsOf(run.rules) };
     if (task.messages.length || run.updates)

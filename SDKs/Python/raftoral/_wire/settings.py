@@ -88,7 +88,7 @@ class Settings:
             else:
                 context.load_default_certs()
             if self.cert:
-                context.load_cert_chain(self.cert, self.key, password="")
+                context.load_cert_chain(self.cert, self.key or None, password="")
         except OSError as error:
             files = ", ".join(str(path) for path in (self.ca, self.cert, self.key) if path)
             raise UsageError(f"cannot use {files}: {error}. Give PEM files in UTF-8, and a key without a password") from None

@@ -51,6 +51,7 @@ class Keeper:
     is_active = False
     # Whether threads have delayed the event loop within the last lease, and whether enough of them still run.
     was_starved = is_starved = False
+    is_flush_due = False
 
     def __init__(self, client: Client, lease_seconds: float) -> None:
         self.client, self.lease_seconds = client, lease_seconds
@@ -93,11 +94,13 @@ class Keeper:
         self.tell(addresses, options, self.client.channel.peers.ping_seconds, self.lease_seconds)
 
     def tell(self, *words: object) -> None:
-        if not self.unsent:
+        if not self.is_flush_due:
+            self.is_flush_due = True
             self.client.channel.loop.call_soon(self.flush)
         self.unsent += json.dumps(words).encode() + b"\n"
 
     def flush(self) -> None:
+        self.is_flush_due = False
         if self.unsent and self.child and self.child.stdin:
             try:
                 del self.unsent[: self.child.stdin.write(self.unsent) or 0]

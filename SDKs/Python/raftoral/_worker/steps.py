@@ -153,11 +153,14 @@ class Steps:
             if len(self.in_threads) >= self.thread_count:
                 return False
             self.in_threads.add(execution)
-            if not self.keeper.is_active and self.keeper.is_needed(len(self.in_threads)):
-                self.keeper.keep(one.lease for one in self.attempts)
+            self.engage_keeper()
         self.running.add(execution)
         execution.begin()
         return True
+
+    def engage_keeper(self) -> None:
+        if not self.keeper.is_active and self.keeper.is_needed(len(self.in_threads)):
+            self.keeper.keep(one.lease for one in self.attempts)
 
     def free_thread(self, execution: Execution) -> None:
         self.in_threads.discard(execution)
@@ -189,6 +192,7 @@ class Steps:
 
     def tick(self, now: float) -> None:
         self.keeper.tick(now, len(self.in_threads))
+        self.engage_keeper()
         for execution in list(self.attempts):
             execution.tick(now, self.keeper.was_starved)
         if self.client.limits.pauses_steps:

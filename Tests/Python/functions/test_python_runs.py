@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import contextvars
+import decimal
 import gc
 import uuid
 from datetime import timedelta
@@ -244,3 +245,22 @@ def test_a_repair_ends_the_stall_of_a_strict_run(processes, address, change):
 
     with Site(processes, address, "python") as site:
         asyncio.run(main(site))
+
+
+def test_a_step_cannot_change_how_its_function_rounds(address):
+    app = raftoral.App("rounds", strict=True)
+
+    def price() -> str:
+        decimal.getcontext().rounding = decimal.ROUND_UP
+        return str(decimal.Decimal(1) / 3)
+
+    @app.function
+    async def work(ctx):
+        decimal.getcontext().prec = 2
+        return [await ctx.step(price), str(decimal.Decimal(1) / 3)]
+
+    async def main():
+        async with app.serve(address), asyncio.timeout(PATIENCE):
+            return await (await work.start()).result()
+
+    assert asyncio.run(main()) == ["0.34", "0.33"]

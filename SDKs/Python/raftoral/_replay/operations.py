@@ -2,6 +2,7 @@
 
 import contextvars
 import dataclasses
+import decimal
 import functools
 import os
 import random
@@ -106,7 +107,8 @@ class Step(Activity):
         context = base.copy()
         for variable, value in self.variables.items():
             if variable is not scopes:
-                context.run(variable.set, value)
+                # Python sets this one by itself, and code changes it in place. No replay would repeat a step's change.
+                context.run(variable.set, value.copy() if isinstance(value, decimal.Context) else value)
         return context
 
     def prepare(self, task: pb.PollActivityTaskQueueResponse) -> "Step":

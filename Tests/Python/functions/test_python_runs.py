@@ -7,6 +7,7 @@ import decimal
 import gc
 import uuid
 from datetime import timedelta
+from typing import Any
 
 import anyio
 import pytest
@@ -264,3 +265,16 @@ def test_a_step_cannot_change_how_its_function_rounds(address):
             return await (await work.start()).result()
 
     assert asyncio.run(main()) == ["0.34", "0.33"]
+
+
+@pytest.mark.parametrize("hint", [Any, dict[str, float | bytes]])
+def test_format_1_reads_what_only_newer_senders_can_write(history, hint):
+    sent, got = {"ratio": float("nan"), "scan": b"\xff"}, []
+
+    async def work(ctx):
+        got.append(await ctx.receive("measured", hint))
+
+    decide(history, work)
+    flags(history)[:] = [1]
+    history.signal("measured", sent)
+    assert decide(history, work) is None and repr(got) == repr([sent])

@@ -118,6 +118,8 @@ class Rules:
         With `is_own`, the hint is the one with which the value was written, unless the code has changed.
         """
         metadata = payload.metadata
+        if self.format == 1 and NOTES_KEY in metadata and notes.exceeds_format_1(metadata[NOTES_KEY]):
+            return FORMAT_2.take(payload, hint, what)
         if self.format == 1 or not metadata.get("encoding", b"").startswith(b"json/"):
             return values.take(payload, hint)
         noted = b""

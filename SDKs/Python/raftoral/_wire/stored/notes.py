@@ -85,6 +85,15 @@ def _read(reader: Reader, data: Any, root: int, hint: Hint) -> Any:
         raise _malformed(error) from error
 
 
+def exceeds_format_1(noted: bytes) -> bool:
+    """Whether the value has a part that no writer of format 1 takes. TypeScript's takes a `Buffer`, and writes it alike."""
+    try:
+        notes = json.loads(noted)
+        return any("shapes" in notes or kind in ("number", "Uint8Array") for _, kind in notes["forms"])
+    except (ValueError, TypeError, KeyError, RecursionError):
+        return False
+
+
 def _with_forms(data: Any, forms: list[Any]) -> Any:
     top = [data]
     for path, kind in forms:

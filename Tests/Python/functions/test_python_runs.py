@@ -278,3 +278,16 @@ def test_format_1_reads_what_only_newer_senders_can_write(history, hint):
     flags(history)[:] = [1]
     history.signal("measured", sent)
     assert decide(history, work) is None and repr(got) == repr([sent])
+
+
+def test_a_large_result_holds_back_only_steps(history, monkeypatch):
+    """Children may wait for each other, or for a signal of their parent."""
+    monkeypatch.setattr(Room, "largest_byte_count", 2 << 20)
+    monkeypatch.setattr(history, "apply", (commands := []).append)
+    other = raftoral.App("runs").remote("other", queue="others")
+
+    async def work(ctx):
+        await asyncio.gather(*(ctx.child(other) for _ in range(30)), ctx.send("other", "go"), *(ctx.step(int) for _ in range(30)))
+
+    assert decide(history, work) is None
+    assert [one.HasField("schedule_activity_task_command_attributes") for one in commands] == [False] * 31 + [True] * 24

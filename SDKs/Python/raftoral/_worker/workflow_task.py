@@ -127,6 +127,7 @@ class WorkflowTask:
                 commands.append(withdrawal)
                 self.withdrawn.append(run.unwanted.pop(operation.id))
         open_count = sum(one.is_work for one in run.recorded.values()) if run.recorded else 0
+        step_count = sum(isinstance(one, Step) for one in run.recorded.values()) if open_count else 0
         can_pause = self.worker.client.limits.pauses_steps
         for operation in list(run.unsent.values()):
             if operation.is_work and open_count >= OPEN_WORK_COUNT_MAX:
@@ -134,25 +135,27 @@ class WorkflowTask:
             if byte_count > INPUT_BYTE_COUNT_MAX:
                 completion.force_create_new_workflow_task = True
                 break
-            if not self.has_room(open_count + 1):
+            is_step = isinstance(operation, Step)
+            if not self.has_room(open_count + 1, step_count if is_step else 0):
                 # The open work usually needs less room than is set aside for it.
                 if open_count:
                     break
                 self.refuse_growth()
             open_count += operation.is_work
+            step_count += is_step
             if isinstance(operation, Step) and steps.reserve(operation):
                 self.eager[operation.id] = operation
             if not can_pause and isinstance(operation, Activity) and (operation.is_bound or operation.on_max_attempts == "pause"):
                 self.pausing = operation
             run.unsent.pop(operation.id).write(completion)
-            if not isinstance(operation, Step):
+            if not is_step:
                 byte_count += commands[-1].ByteSize()
 
-    def has_room(self, open_count: int) -> bool:
+    def has_room(self, open_count: int, other_step_count: int) -> bool:
         limits = self.worker.client.limits
         has_events = self.task.started_event_id + _EVENTS_OF_STEP * open_count <= HISTORY_SHARE_MAX * limits.history_events
-        # The results of the other open work may be as large as the largest so far.
-        byte_count = self.entry.byte_count + (open_count - 1) * self.entry.run.room.largest_byte_count
+        # The results of the other open steps may be as large as the largest so far.
+        byte_count = self.entry.byte_count + other_step_count * self.entry.run.room.largest_byte_count
         return has_events and byte_count <= HISTORY_SHARE_MAX * limits.history_bytes
 
     def refuse_growth(self) -> None:

@@ -5,6 +5,7 @@ import contextlib
 import contextvars
 import decimal
 import gc
+import hashlib
 import uuid
 from datetime import timedelta
 from typing import Any
@@ -291,3 +292,29 @@ def test_a_large_result_holds_back_only_steps(history, monkeypatch):
 
     assert decide(history, work) is None
     assert [one.HasField("schedule_activity_task_command_attributes") for one in commands] == [False] * 31 + [True] * 24
+
+
+@needs_raftoral
+def test_a_worker_that_may_not_signal_says_that_only_its_log_shows_a_wakeup(processes, caplog):
+    tokens = {role: f"the-token-of-the-{role}" for role in ("worker", "admin")}
+    lines = [f"token {role} sha256:{hashlib.sha256(token.encode()).hexdigest()} {role}\n" for role, token in tokens.items()]
+    (processes.directory / "access").write_text("".join(lines))
+    (processes.directory / "cluster").write_text("the-token-of-the-nodes-of-this-cluster")
+    address = processes.node("--bootstrap", "--access-file", "access", "--cluster-token-file", "cluster").wait_until_running().address
+    app, events = raftoral.App("woken"), []
+
+    @app.function
+    async def work(ctx):
+        events.append(event := asyncio.Event())
+        await event.wait()
+
+    async def main():
+        async with app.serve(address, token=tokens["worker"]), app.connect(address, token=tokens["admin"]), asyncio.timeout(PATIENCE):
+            await work.start()
+            while "role application" not in caplog.text:
+                await asyncio.sleep(0.02)
+                for event in events:
+                    event.set()
+
+    asyncio.run(main())
+    assert "outside its run" in caplog.text and "PERMISSION_DENIED" in caplog.text

@@ -6,7 +6,7 @@ import weakref
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from .._errors import UsageError
+from .._errors import UsageError, log
 from .._replay import internals
 from .._replay.events import WAKE_SIGNAL
 from .._replay.history import feed
@@ -60,6 +60,14 @@ class Runs:
 
     def report_wakeup(self, run_id: str, run: Run) -> None:
         """Only a workflow task can fail, so a signal asks for one."""
+
+        def signalled(_: object, error: BaseException | None) -> None:
+            if error:
+                log.warning(
+                    "only this log shows that the run %r waits for a fix. To tell the cluster, a worker needs the role application: %s",
+                    run.workflow_id, error,
+                )  # fmt: skip
+
         assert run.mistake
         self.worker.report(run.workflow_id, run.mistake)
         if run.rules.format > 1 and run.wakeup_count < WAKEUP_COUNT_MAX:
@@ -67,7 +75,7 @@ class Runs:
                 workflow_execution={"workflow_id": run.workflow_id, "run_id": run_id}, signal_name=WAKE_SIGNAL,
                 identity=self.worker.client.identity, request_id=str(uuid.uuid4()),
             )  # fmt: skip
-            self.after(self.worker.client.call(pb.SignalWorkflowExecution, request), lambda *_: None)
+            self.after(self.worker.client.call(pb.SignalWorkflowExecution, request), signalled)
 
     def after(self, work: Coroutine[Any, Any, Any], then: Callable[[Any, BaseException | None], None]) -> None:
         """Continues in a plain callback, where the code of a run can execute."""

@@ -16,6 +16,7 @@ from .statuses import GRPC_CODES, HTTP_CODES, RESET_CODES
 
 DATA, HEADERS, RESET, SETTINGS, PUSH, PING, GOAWAY, WINDOW, CONTINUATION = 0, 1, 3, 4, 5, 6, 7, 8, 9
 END_STREAM, ACK, END_HEADERS, PADDED, PRIORITY = 1, 1, 4, 8, 32
+_HAS_EXTRAS = PADDED | PRIORITY
 TABLE_SIZE, ENABLE_PUSH, STREAM_COUNT, WINDOW_SIZE = 1, 2, 3, 4
 NO_ERROR, PROTOCOL_ERROR, FLOW_CONTROL_ERROR, CANCEL = 0, 1, 3, 8
 FRAME_BYTE_COUNT_MAX = 16_384
@@ -23,13 +24,14 @@ FRAME_BYTE_COUNT_MAX = 16_384
 HEADER_BYTE_COUNT_MAX = 1 << 20
 # What waits for a server that does not read.
 UNREAD_BYTE_COUNT_MAX = 256 << 20
-# So many frames leave at once, so that the server works on them while this process makes the next.
-_BATCH_FRAME_COUNT = 64
+# So many pieces, each usually a whole request, leave at once. The server works on them while this process makes the next.
+_BATCH_PIECE_COUNT = 32
 _WINDOW_BYTE_COUNT, _WINDOW_BYTE_COUNT_MAX = 1 << 30, 2**31 - 1
 _CACHED_BLOCK_COUNT = 100
 # A longer token gets Huffman's code, because proxies limit a header's encoded size. Plain text is faster to read.
 _PLAIN_BYTE_COUNT_MAX = 1 << 10
 _HEAD, _WORD = struct.Struct(">IBI"), struct.Struct(">I")
+_HEAD_BYTE_COUNT = _HEAD.size
 _Ending = tuple[Done, str, bytes]
 
 
@@ -42,7 +44,8 @@ class HTTP2Link(Connection):
         super().__init__(peers, turn, delay)
         self.streams: dict[int, Stream] = {}
         self.heads: dict[tuple[str, float | None, str], bytes] = {}
-        self.blocks: dict[bytes, dict[bytes, bytes]] = {}
+        # The fields of header blocks, and whether they tell of a failure.
+        self.blocks: dict[bytes, tuple[dict[bytes, bytes], bool]] = {}
         self.decoder = hpack.Decoder(HEADER_BYTE_COUNT_MAX)
         # The stream, flags and bytes of a header block that is being continued.
         self.partial: tuple[int, int, bytes] | None = None
@@ -64,39 +67,40 @@ class HTTP2Link(Connection):
     # Requests
 
     def send(self, call: Stream, byte_count: int) -> int:
-        size = min(len(call.rest), byte_count, FRAME_BYTE_COUNT_MAX, self.window, self.stream_window - call.used)
+        rest = call.rest
+        length = len(rest)
+        size = min(length, byte_count, FRAME_BYTE_COUNT_MAX, self.window, self.stream_window - call.used)
         if size <= 0:
             return 0
-        if not call.id:
-            self.begin(call)
+        # The server's deadline would count the time of the upload.
+        head = b"" if call.id else self.begin(call, call.timeout if length <= FRAME_BYTE_COUNT_MAX else None)
         self.window -= size
         call.used += size
         call.deadline = self.age + call.timeout + TICK_SECONDS
-        if size == len(call.rest):
-            self.write(frame(DATA, END_STREAM, call.id, call.rest))
+        if size == length:
+            self.write(head + _HEAD.pack(size << 8 | DATA, END_STREAM, call.id) + rest)
             call.rest = b""
         else:
-            self.write(frame(DATA, 0, call.id, call.rest[:size]))
-            call.rest = memoryview(call.rest)[size:]
-        if len(self.output) >= _BATCH_FRAME_COUNT:
+            self.write(head + frame(DATA, 0, call.id, rest[:size]))
+            call.rest = memoryview(rest)[size:]
+        if len(self.output) >= _BATCH_PIECE_COUNT:
             self.flush()
         return size
 
-    def begin(self, call: Stream) -> None:
+    def begin(self, call: Stream, timeout: float | None) -> bytes:
+        """Returns the frames of its headers."""
         call.id = stream = self.next_id
         self.streams[stream] = call
-        self.next_id += 2
-        # The server's deadline would count the time of the upload.
-        timeout = call.timeout if len(call.rest) <= FRAME_BYTE_COUNT_MAX else None
+        self.next_id = stream + 2
         head = self.heads.get((call.path, timeout, self.peers.token)) or self.encode_head(call.path, timeout)
         if stream == 1:
             # A table of size 0 fits whatever size the server allows (RFC 7541 §4.2).
             head = b"\x20" + head
-        kind = HEADERS
-        while len(head) > FRAME_BYTE_COUNT_MAX:
-            self.write(frame(kind, 0, stream, head[:FRAME_BYTE_COUNT_MAX]))
+        kind, frames = HEADERS, b""
+        while (size := len(head)) > FRAME_BYTE_COUNT_MAX:
+            frames += frame(kind, 0, stream, head[:FRAME_BYTE_COUNT_MAX])
             kind, head = CONTINUATION, head[FRAME_BYTE_COUNT_MAX:]
-        self.write(frame(kind, END_HEADERS, stream, head))
+        return frames + _HEAD.pack(size << 8 | kind, END_HEADERS, stream) + head
 
     def encode_head(self, path: str, timeout: float | None) -> bytes:
         token = self.peers.token
@@ -146,15 +150,22 @@ class HTTP2Link(Connection):
     def data_received(self, data: bytes) -> None:
         self.heard, self.pinged = self.age, None
         data, start = self.input + data, 0
+        length = len(data)
         ended: list[_Ending] = []
         try:
-            while len(data) - start >= _HEAD.size and not self.is_closed:
+            while (middle := start + _HEAD_BYTE_COUNT) <= length and not self.is_closed:
                 word, flags, stream = _HEAD.unpack_from(data, start)
-                if word >> 8 > FRAME_BYTE_COUNT_MAX:
+                if (size := word >> 8) > FRAME_BYTE_COUNT_MAX:
                     raise ValueError("a frame is too long")
-                if (end := start + _HEAD.size + (word >> 8)) > len(data):
+                if (end := middle + size) > length:
                     break
-                if answer := self.take(word & 255, flags, stream & STREAM_ID_MAX, data[start + _HEAD.size : end]):
+                if (kind := word & 255) > HEADERS or flags & _HAS_EXTRAS or self.partial:
+                    answer = self.take_unusual(kind, flags, stream & STREAM_ID_MAX, data[middle:end])
+                elif kind == HEADERS:
+                    answer = self.take_headers(stream & STREAM_ID_MAX, flags, data[middle:end])
+                else:
+                    answer = self.take_data(stream & STREAM_ID_MAX, flags, data[middle:end], size)
+                if answer:
                     ended.append(answer)
                 start = end
         except (ValueError, struct.error, hpack.HPACKError) as error:
@@ -171,28 +182,32 @@ class HTTP2Link(Connection):
             except BaseException:  # noqa: BLE001
                 log.exception("cannot handle an answer of %s. Other calls continue; please report this", self.address)
 
-    def take(self, kind: int, flags: int, stream: int, body: bytes) -> _Ending | None:
+    def take_unusual(self, kind: int, flags: int, stream: int, body: bytes) -> _Ending | None:
         if self.partial:
             if kind != CONTINUATION or stream != self.partial[0] or len(self.partial[2]) > HEADER_BYTE_COUNT_MAX:
                 raise ValueError("a header block is broken or too long")
-            return self.take_headers(stream, self.partial[1] | flags & END_HEADERS, self.partial[2] + body)
+            (_, first_flags, block), self.partial = self.partial, None
+            return self.take_headers(stream, first_flags | flags & END_HEADERS, block + body)
         if kind > HEADERS:
             self.take_control(kind, flags, stream, body)
             return None
-        if kind == DATA:
-            self.received += len(body)
-            if self.received > _WINDOW_BYTE_COUNT // 4:
-                self.write(frame(WINDOW, 0, 0, _WORD.pack(self.received)))
-                self.received = 0
+        size = len(body)
         if flags & PADDED:
             if not body or body[0] >= len(body):
                 raise ValueError("a frame is shorter than its padding")
             body = body[1 : len(body) - body[0]]
         if kind == HEADERS:
             return self.take_headers(stream, flags, body[5:] if flags & PRIORITY else body)
+        return self.take_data(stream, flags, body, size)
+
+    def take_data(self, stream: int, flags: int, body: bytes, padded_size: int) -> _Ending | None:
+        self.received += padded_size
+        if self.received > _WINDOW_BYTE_COUNT // 4:
+            self.write(frame(WINDOW, 0, 0, _WORD.pack(self.received)))
+            self.received = 0
         if call := self.streams.get(stream):
             call.pieces.append(body)
-            call.byte_count += _HEAD.size + len(body)
+            call.byte_count += _HEAD_BYTE_COUNT + padded_size
             if call.byte_count > ANSWER_BYTE_COUNT_MAX:
                 self.fail(call, "INTERNAL", "the answer is too long")
             elif flags & END_STREAM:
@@ -202,21 +217,22 @@ class HTTP2Link(Connection):
         return None
 
     def take_headers(self, stream: int, flags: int, block: bytes) -> _Ending | None:
-        self.partial = None if flags & END_HEADERS else (stream, flags, block)
-        if self.partial:
+        if not flags & END_HEADERS:
+            self.partial = stream, flags, block
             return None
-        if (fields := self.blocks.get(block)) is None:
+        if (known := self.blocks.get(block)) is None:
             fields = {bytes(name): bytes(value) for name, value in self.decoder.decode(block, raw=True)}
+            known = fields, fields.get(b"grpc-status", b"0") != b"0" or fields.get(b":status", b"200") > b"200"
             if len(self.blocks) >= _CACHED_BLOCK_COUNT or self.decoder.header_table.dynamic_entries:
                 self.blocks.clear()
             elif len(block) < 1_000:
-                self.blocks[block] = fields
+                self.blocks[block] = known
         if not (call := self.streams.get(stream)):
             return None
-        call.fields = fields
-        if flags & END_STREAM or fields.get(b"grpc-status", b"0") != b"0" or fields.get(b":status", b"200") > b"200":
-            return self.finish(call, bool(flags & END_STREAM))
-        return None
+        call.fields, has_failed = known
+        if flags & END_STREAM:
+            return self.finish(call, True)
+        return self.finish(call, False) if has_failed else None
 
     def finish(self, call: Stream, has_ended: bool) -> _Ending:
         if call.rest or not has_ended:
@@ -233,9 +249,10 @@ class HTTP2Link(Connection):
         if status != b"0":
             return call.done, GRPC_CODES.get(status, "UNKNOWN"), unquote_to_bytes(call.fields.get(b"grpc-message", b""))
         data = b"".join(call.pieces)
-        if len(data) < PREFIX.size or PREFIX.unpack_from(data) != (0, len(data) - PREFIX.size):
+        message = data[PREFIX.size :]
+        if not data.startswith(PREFIX.pack(0, len(message))):
             return call.done, "INTERNAL", b"the answer is not one whole, uncompressed message"
-        return call.done, "OK", data[PREFIX.size :]
+        return call.done, "OK", message
 
     def take_control(self, kind: int, flags: int, stream: int, body: bytes) -> None:
         call = self.streams.get(stream)

@@ -129,7 +129,7 @@ class Rules:
             noted = metadata.get(NOTES_KEY, b"")
         try:
             if not noted and (hint is Any or type(hint) is type and hint in values.JSON_TYPES):
-                value = json.loads(payload.data.decode())
+                value = values.from_json(payload.data)
                 if hint is Any or type(value) is hint:
                     return value
             declared = _readable(hint, what)

@@ -44,10 +44,25 @@ def check_secret(value: object, converted: object) -> None:
 
 
 _to_json = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan=False, default=jsonable).encode
+_json_prefix = json.JSONDecoder().raw_decode
+
+
+def from_json(data: bytes) -> Any:
+    """`json.loads` spends more time on the whitespace around a small value than on the value, and SDKs write none."""
+    try:
+        value, end = _json_prefix(text := data.decode())
+        if end == len(text):
+            return value
+    except ValueError:
+        pass
+    return json.loads(data.decode())
 
 
 def to_json(value: object) -> bytes:
     try:
+        # For all but a string, `json` first builds an encoder.
+        if type(value) is int:
+            return b"%d" % value
         try:
             text = _to_json(value)
         except TypeError:
@@ -119,7 +134,7 @@ def take(payload: pb.Payload, hint: Any = Any) -> Any:
     if not encoding.startswith(b"json/"):
         raise UsageError(f"a value has the encoding {encoding!r}: connect with the codec that wrote it")
     if hint is Any or type(hint) is type and hint in JSON_TYPES:
-        value = json.loads(payload.data.decode())
+        value = from_json(payload.data)
         if hint is Any or type(value) is hint or hint is type(None):
             return value
         if not HAS_PYDANTIC and (hint, type(value)) != (float, int):

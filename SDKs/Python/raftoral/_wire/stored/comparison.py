@@ -1,6 +1,7 @@
 """Finds what a value loses between its writer and its reader."""
 
 import functools
+import itertools
 from collections import defaultdict, deque
 from collections.abc import Container, Iterable, Iterator
 from datetime import date, datetime, time
@@ -52,7 +53,7 @@ def compare(value: Any, read: Any, converted: Container[int], is_strict: bool) -
         if not (is_strict and cls in _COLLECTIONS and other in _COLLECTIONS):
             raise Problem(f"is of the type {cls.__name__}, and comes back as {other.__name__}")
     for key, part, read_part in _parts(value, read, converted):
-        if type(part) in ATOMS and part == read_part:
+        if ((kind := type(part)) in ATOMS or kind in _SIMPLE and kind is type(read_part)) and part == read_part:
             continue
         try:
             compare(part, read_part, converted, is_strict)
@@ -68,7 +69,7 @@ def _parts(value: Any, read: Any, converted: Container[int]) -> Iterable[tuple[o
         for name in record.unstored_names(state):
             if type(state[name]) is not type(kept := read_state.get(name, MISSING)) or state[name] != kept:
                 raise Problem("is not stored", name)
-        return [(name, part, read_state.get(name, MISSING)) for name, part in state.items()]
+        return zip(state, state.values(), map(read_state.get, state, itertools.repeat(MISSING)), strict=True)
     if id(read) in converted or isinstance(value, Iterator):
         return ()
     if isinstance(value, (dict, *_COLLECTIONS)):
@@ -83,11 +84,11 @@ def _parts(value: Any, read: Any, converted: Container[int]) -> Iterable[tuple[o
             equals, texts = {item: item for item in read}, {str(item): item for item in read}
             return [(index, item, equals.get(item, texts.get(str(item), MISSING))) for index, item in enumerate(value)]
         return zip(range(len(value)), value, read, strict=True)
-    if isinstance(value, datetime | time) and (_zone(value), value.utcoffset()) != (_zone(read), read.utcoffset()):
+    if isinstance(value, (datetime, time)) and (_zone(value), value.utcoffset()) != (_zone(read), read.utcoffset()):
         raise Problem("loses its time zone; only a ZoneInfo or a fixed offset is kept")
-    if isinstance(value, float | Decimal | complex) and str(value) == str(read):
+    if isinstance(value, (float, Decimal, complex)) and str(value) == str(read):
         return ()
-    has_equality = any("__eq__" in vars(base) for base in type(value).__mro__[:-1]) or not hasattr(value, "__dict__")
+    has_equality = not hasattr(value, "__dict__") or any("__eq__" in vars(base) for base in type(value).__mro__[:-1])
     is_equal: Any = value is read or (value == read if has_equality else vars(value) == vars(read))
     # Arrays compare item by item.
     if not (is_equal.all() if hasattr(is_equal, "all") else is_equal):

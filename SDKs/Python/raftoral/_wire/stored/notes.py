@@ -8,7 +8,7 @@ import json
 from typing import Any, NamedTuple
 
 from ..._errors import UsageError
-from ..values import to_json
+from ..values import from_json, to_json
 from .building import problem_of
 from .comparison import compare
 from .hints import ANY, Hint
@@ -43,7 +43,7 @@ def write(value: object, hint: Hint | None, is_strict: bool) -> Stored:
     for attempt in [notes, notes | {"loose": True}] if hint else [notes]:
         reader = Reader(attempt, is_strict, None if hint else writer.classes)
         try:
-            read = _read(reader, json.loads(text), root, hint or ANY)
+            read = _read(reader, from_json(text), root, hint or ANY)
         except Problem as problem:
             loss = loss or problem
             continue

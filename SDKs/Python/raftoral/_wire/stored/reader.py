@@ -1,6 +1,7 @@
 """Makes a value of its data, its shapes and a hint. Only the hint supplies the user's classes."""
 
 import contextlib
+import functools
 import json
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -9,14 +10,29 @@ from typing import Any
 
 from .building import Entries, build, validated
 from .hints import ANY, Hint, hint_of
-from .records import MISSING, lineage
+from .records import CACHED_TYPE_COUNT_MAX, MISSING, lineage
 from .shapes import BINARY, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, OtherClass, Problem, Shape, spread
 
+# The name of a stored class comes from outside.
+_CACHED_NAME_LENGTH_MAX = 500
 _PLAIN_SHAPES: dict[type, Shape] = {list: ("list", [PLAIN]), dict: ("dict", [PLAIN], [PLAIN])}
 
 
 def _short(name: str) -> str:
     return name.replace(":", ".").rpartition(".")[2]
+
+
+@functools.lru_cache(maxsize=CACHED_TYPE_COUNT_MAX)
+def _namesakes(hint: Hint, name: str) -> tuple[list[Hint], bool]:
+    """The members that are the class of this name, and whether that is still in the same module."""
+    members = [member for member in hint.bare_members if member.cls and not member.is_any]
+    members += [hint_of(type(option)) for option in hint.literals if isinstance(option, Enum)]
+    same = [member for member in members if lineage(member.cls)[0] == name]
+    moved = same or [one for one in members if lineage(one.cls)[0].partition(":")[2] == name.partition(":")[2]]
+    moved = moved or [member for member in members if _short(lineage(member.cls)[0]) == _short(name)]
+    if len({lineage(member.cls)[0] for member in moved}) > 1:
+        raise OtherClass(f"was stored as {name}, and several classes of {hint} have that name")
+    return moved, bool(same)
 
 
 class Reader:
@@ -180,18 +196,11 @@ class Reader:
         names = self.table[shape[1]][1:]
         if self.classes is not None and hint.is_any:
             hint = hint_of(self.classes[shape[1]])
-        members = [member for member in hint.bare_members if member.cls and not member.is_any]
-        members += [hint_of(type(option)) for option in hint.literals if isinstance(option, Enum)]
         for name in names:
-            same = [member for member in members if lineage(member.cls)[0] == name]
-            # The class may have moved to another module.
-            moved = same or [one for one in members if lineage(one.cls)[0].partition(":")[2] == name.partition(":")[2]]
-            moved = moved or [member for member in members if _short(lineage(member.cls)[0]) == _short(name)]
-            if len({lineage(member.cls)[0] for member in moved}) > 1:
-                raise OtherClass(f"was stored as {name}, and several classes of {hint} have that name")
+            moved, is_same = (_namesakes if len(name) <= _CACHED_NAME_LENGTH_MAX else _namesakes.__wrapped__)(hint, name)
             if moved:
                 try:
-                    value = self.of_class(data, shape, moved, bool(same) or self.is_declared)
+                    value = self.of_class(data, shape, moved, is_same or self.is_declared)
                 except Problem as problem:
                     problem.forbids_guess |= len(hint.classes - {type(None)}) > 1
                     raise
@@ -257,9 +266,10 @@ class Reader:
         self.is_checked = self.is_checked or record.is_pydantic
         if self.classes and not getattr(record.cls, "__parameters__", ()):
             self.classes = None
+        name_of, extra = record.name_of, ANY if record.allows_extras else None
         for (key, part), index in zip(stored.items(), spread(shapes, len(stored)), strict=True):
-            name = record.name_of.get(key, key)
-            field = hints.get(name, ANY if record.allows_extras else None)
+            name = name_of.get(key, key)
+            field = hints.get(name, extra)
             if field is None:
                 entries.unknown[key] = part
             elif not index and type(part) in field.atoms:
@@ -274,7 +284,7 @@ class Reader:
         if record.is_model and unset:
             keys = list(stored)
             record.given_names(value).difference_update(record.name_of.get(keys[at], keys[at]) for at in unset)
-        if hints.keys() - entries.exact.keys():
+        if not entries.exact.keys() >= hints.keys():
             self.incomplete[id(value)] = is_same
         return value
 

@@ -224,7 +224,7 @@ class Writer:
         for position, (key, part) in enumerate(entries.items()):
             name = name_of.get(key) or key
             item, shape = extras[key] if key in extras else getattr(value, name), PLAIN
-            if type(item) not in ATOMS or item != part:
+            if not (type(item) in ATOMS or type(item) is float and math.isfinite(item)) or item != part:
                 written[key], shape = self.field(None if record.is_root else key, item, part)
             shapes.append(shape)
             if name not in given_names:

@@ -45,7 +45,7 @@ class Calls:
             return self._never()
         self._run.check_access()
         # Another task may await the step, so it takes its compensation now.
-        return self._step(body, args, kwargs, current_task().take_undo())
+        return self._step(body, args, kwargs, current_task(self._run).take_undo())
 
     async def _never(self) -> None:
         """Stops code that has survived its eviction by catching everything. After an error it would try again forever."""
@@ -80,7 +80,7 @@ class Calls:
         if self._options.queue in (None, run.queue):
             run.refuse(f"Temporal's workers have their own queue: write ctx.options(queue=...).activity('{name}', ...)")
         packed = run.stored(run.rules.pack_all, args, what=f"the input of {name}")
-        current_task().drop_undos()
+        current_task(run).drop_undos()
         activity = Activity(run, step_id(run, self._name or name, True)[0], name)
         activity.options, activity.input = self._options, packed
         return run.convert(run.rules.unpack, await activity, Any, f"the result of {name}")
@@ -92,7 +92,7 @@ def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: d
     if unfit := options.keys() & {"delay", "signal"}:
         run.refuse(f"a child cannot have the option {min(unfit)}: sleep before it, or send the signal after its start")
     packed = run.stored(run.rules.pack_arguments, function._parameters, args, kwargs, what=f"the input of {function.name}")
-    current_task().drop_undos()
+    current_task(run).drop_undos()
     keys_name = run.next_id(f"keys {function.name} {options.get('id', '')} {digest(function._parameters, args, kwargs, packed)}")
     header = run.header_for(keys_name, not function._is_remote and (function._app._is_strict or has_notes(packed)))
     child = Child(run, run.next_id(f"child {function.name}"), function.name)

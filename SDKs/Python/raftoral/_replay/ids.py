@@ -4,8 +4,8 @@ An id is a name and its occurrence. If the occurrence depends on which of severa
 give it to another step. Such a step runs, but has no key.
 """
 
+import dataclasses
 import hashlib
-from typing import NamedTuple
 
 from .loop import RunLoop, Task
 
@@ -24,7 +24,8 @@ def well_formed(text: str) -> str:
     return f"{head}~{hashlib.sha256(data).hexdigest()[:32]}~{tail}"
 
 
-class _Use(NamedTuple):
+@dataclasses.dataclass(slots=True)
+class _Use:
     number: int
     task: Task
     moment: int

@@ -37,8 +37,8 @@ class Stalled(BaseException):
     """Ends code that has caught a refusal and tries again, which could go on forever."""
 
 
-def current_task() -> "Task":
-    task = asyncio.current_task()
+def current_task(loop: "RunLoop") -> "Task":
+    task = asyncio.current_task(loop)
     assert isinstance(task, Task)
     return task
 
@@ -64,6 +64,8 @@ class Task(asyncio.Task[Any]):
         super().__init__(coroutine, loop=loop, **options)
 
     def take_undo(self) -> Any:
+        if not self.undos:
+            return None
         return self.undos.pop() if len(self.undos) == 1 and not self.undos[0].is_interrupted else self.drop_undos()
 
     def drop_undos(self) -> None:
@@ -92,6 +94,8 @@ class Task(asyncio.Task[Any]):
 
 
 class Future(asyncio.Future[Any]):
+    __slots__ = ("serial",)
+
     def __init__(self, loop: "RunLoop") -> None:
         super().__init__(loop=loop)
         self.serial = next(loop.serials)
@@ -104,18 +108,39 @@ class Future(asyncio.Future[Any]):
 _Base: Any = asyncio.AbstractEventLoop
 
 
-class RunLoop(_Base):  # type: ignore[misc]
-    cancel_scopes: CancelScopes | None = None
-    # The loop that this one interrupts while it runs.
-    outer: asyncio.AbstractEventLoop | None = None
-    # Counts the operations that have begun and the tasks that have ended.
-    progress = 0
-    # The eviction is over. Code that has survived it runs only when the garbage collector closes it.
-    is_abandoned = False
-    # The thread that is giving it events. At other times, only its own code may wake it.
-    feeder: int | None = None
+class _FixedLoop(_Base):  # type: ignore[misc]
+    """The answers that are the same for all runs."""
+
+    def call_exception_handler(self, context: dict[str, Any]) -> None:
+        """Only the garbage collector reports here, at times that no replay repeats."""
+
+    def is_running(self) -> bool:
+        return True
+
+    def is_closed(self) -> bool:
+        return False
+
+    def get_task_factory(self) -> None:
+        return None
+
+
+class RunLoop(_FixedLoop):
+    # A run has more attributes than the 30 that Python keeps without a dictionary.
+    __slots__ = (
+        "cancel_scopes", "deferred", "feeder", "is_abandoned", "is_evicted", "is_read_only", "mistake", "moment", "outer",
+        "progress", "ready", "serials", "task_counts", "tasks",
+    )  # fmt: skip
 
     def __init__(self, workflow_id: str) -> None:
+        self.cancel_scopes: CancelScopes | None = None
+        # The loop that this one interrupts while it runs.
+        self.outer: asyncio.AbstractEventLoop | None = None
+        # Counts the operations that have begun and the tasks that have ended.
+        self.progress = 0
+        # The eviction is over. Code that has survived it runs only when the garbage collector closes it.
+        self.is_abandoned = False
+        # The thread that is giving it events. At other times, only its own code may wake it.
+        self.feeder: int | None = None
         self.ready: collections.deque[Handle] = collections.deque()
         # asyncio keeps the tasks of all runs in one set, so their hashes have to differ.
         self.serials = itertools.count(zlib.crc32(workflow_id.encode()))
@@ -249,8 +274,8 @@ class RunLoop(_Base):  # type: ignore[misc]
     def create_future(self) -> Future:
         internals.unbind_primitive(frame_at(1))
         if kind := internals.kind_of_wait(frame_at(1)):
-            current_task().has_raced = True
-            current_task().reads_queue |= kind == "queue"
+            current_task(self).has_raced = True
+            current_task(self).reads_queue |= kind == "queue"
         return Future(self)
 
     def call_soon(self, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None) -> Handle:
@@ -270,23 +295,11 @@ class RunLoop(_Base):  # type: ignore[misc]
         self.refuse_wakeup()
         return Handle(callback, args, context)
 
-    def call_exception_handler(self, context: dict[str, Any]) -> None:
-        """Only the garbage collector reports here, at times that no replay repeats."""
-
     def get_debug(self) -> bool:
         """Each new future asks for it, which is the only call that precedes a thread of anyio."""
         if internals.begins_thread(frame_at(1)):
             self.refuse(THREAD_REMEDY)
         return False
-
-    def is_running(self) -> bool:
-        return True
-
-    def is_closed(self) -> bool:
-        return False
-
-    def get_task_factory(self) -> None:
-        return None
 
     def refuse_io(self, *_: object, **__: object) -> NoReturn:
         self.refuse(IO_REMEDY)

@@ -4,10 +4,12 @@ import contextvars
 import dataclasses
 import decimal
 import functools
+import inspect
 import os
 import random
 from collections.abc import Callable
 from datetime import UTC, datetime
+from types import FunctionType
 from typing import Any, NamedTuple
 
 from .._wire import schema as pb
@@ -37,7 +39,7 @@ class StepOptions(NamedTuple):
 @functools.lru_cache(maxsize=1_000)
 def _schedule(
     name: str, options: StepOptions, queue: str, lease: float, on_max_attempts: str | None, is_timed_by_worker: bool
-) -> pb.Command:
+) -> bytes:
     choices = [f"RaftoralOnMaxAttempts:{on_max_attempts}"] if on_max_attempts else []
     retry = {
         "initial_interval": duration(options.backoff),
@@ -49,7 +51,7 @@ def _schedule(
         "schedule_activity_task", task_queue={"name": options.queue or queue}, retry_policy=retry,
         activity_type={"name": well_formed(name)}, input={"payloads": [{"metadata": {"encoding": b"raftoral/ticket"}}]},
         start_to_close_timeout=duration(options.timeout), heartbeat_timeout=duration(options.lease or lease),
-    )  # fmt: skip
+    ).SerializeToString()  # fmt: skip
 
 
 async def now(time: datetime | None = None) -> str:
@@ -60,6 +62,7 @@ async def now(time: datetime | None = None) -> str:
 class Activity(Operation):
     """An activity of a Temporal worker."""
 
+    __slots__ = "input", "options"
     options: StepOptions
     input: pb.Payloads
     # A step with the option `undo`. Its attempts end only with their bodies or their leases.
@@ -74,7 +77,7 @@ class Activity(Operation):
         self, completion: pb.RespondWorkflowTaskCompletedRequest, lease: float, is_timed_by_worker: bool = False
     ) -> pb.ScheduleActivityTaskCommandAttributes:
         added = completion.commands.add()
-        added.CopyFrom(_schedule(self.name, self.options, self.run.queue, lease, self.on_max_attempts, is_timed_by_worker))
+        added.MergeFromString(_schedule(self.name, self.options, self.run.queue, lease, self.on_max_attempts, is_timed_by_worker))
         attributes = added.schedule_activity_task_command_attributes
         attributes.activity_id = self.id
         if self.run.header:
@@ -91,6 +94,7 @@ class Activity(Operation):
 class Step(Activity):
     """Its input is a random ticket, by which a worker knows that its closure is of the same history as the task."""
 
+    __slots__ = "call", "variables"
     call: Call
     # The context variables of the code that has called it.
     variables: contextvars.Context
@@ -101,6 +105,11 @@ class Step(Activity):
     is_eager = is_clock = False
     # Of a bound step, also if it was cancelled too late.
     stored_result: pb.Payloads | None = None
+
+    def needs_thread(self) -> bool:
+        body = self.call[0]
+        is_async_def = type(body) is FunctionType and body.__code__.co_flags & inspect.CO_COROUTINE
+        return not (is_async_def or inspect.iscoroutinefunction(body))
 
     def context_over(self, base: contextvars.Context) -> contextvars.Context:
         """The context of one attempt: the function's variables, and those of `base` that the function has not set."""
@@ -129,7 +138,7 @@ class Step(Activity):
     def write(self, completion: pb.RespondWorkflowTaskCompletedRequest) -> None:
         attributes = self.describe(completion, self.run.host.lease, self.is_bound or self.run.rules.format > 1)
         attributes.request_eager_execution = self.is_eager
-        attributes.input.payloads[0].data = self.ticket = _tickets.randbytes(8)
+        attributes.input.payloads[0].data = self.ticket = _tickets.getrandbits(64).to_bytes(8)
         if self.compensation and self.compensation.undone:
             attributes.input.payloads[0].metadata["undoes"] = self.compensation.undone.id.encode()
 

@@ -57,4 +57,4 @@ def step_id(run: Run, name: str, is_chosen: bool) -> tuple[str, bool]:
     """The steps of an update are counted apart, because updates overlap."""
     if (within := scopes.get()) and isinstance(within[0], UpdateScope):
         name = f"{within[0].id}/{name}"
-    return run.step_ids.next(name, current_task(), run, is_chosen)
+    return run.step_ids.next(name, current_task(run), run, is_chosen)

@@ -33,6 +33,7 @@ class ContinueAsNew(BaseException):
 
 
 class Run(RunState):
+    __slots__ = "attributes", "draws", "event", "generators", "patches", "queries", "sagas", "signals", "step_ids", "updates"
     # The last one that has woken the code.
     event: pb.HistoryEvent
     latest_time = 0.0
@@ -170,10 +171,11 @@ class Run(RunState):
         if not self.main.done():
             return None
         try:
-            result = self.rules.pack(self.main.result(), self.result_hint, f"the result of {self.function.name}")
+            closing = pb.Command()
+            closing.command_type = pb.COMMAND_TYPE_COMPLETE_WORKFLOW_EXECUTION
+            result = closing.complete_workflow_execution_command_attributes.result
+            self.rules.put(self.main.result(), result.payloads.add(), self.result_hint, f"the result of {self.function.name}")
             self.host.check_payload(result, "the result")
-            closing = pb.Command(command_type=pb.COMMAND_TYPE_COMPLETE_WORKFLOW_EXECUTION)
-            closing.complete_workflow_execution_command_attributes.result.CopyFrom(result)
         except asyncio.CancelledError as error:
             if not self.is_cancel_requested:
                 raise UsageError("the function has awaited a task that it had cancelled: catch that CancelledError") from error

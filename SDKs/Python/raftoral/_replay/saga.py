@@ -54,7 +54,7 @@ class Undo:
             name, *step_id(run, f"undo {name}", self._name is not None), (body, args, kwargs), self._options, next(run.serials)
         )
         self._saga.compensations.append(compensation)
-        current_task().undos.append(compensation)
+        current_task(run).undos.append(compensation)
 
 
 class Saga:
@@ -83,14 +83,14 @@ class Saga:
         self.run.check_access()
         self.outer = scopes.get()
         scopes.set((*self.outer, self))
-        self.run.sagas[self] = current_task()
+        self.run.sagas[self] = current_task(self.run)
         return Undo(self, StepOptions())
 
     async def __aexit__(self, _: object, error: BaseException | None, __: object) -> None:
         if self.run.is_evicted or isinstance(error, GeneratorExit) and running_loop() is not self.run:
             return
         scopes.set(self.outer)
-        current_task().undos = [one for one in current_task().undos if one not in self.compensations]
+        current_task(self.run).undos = [one for one in current_task(self.run).undos if one not in self.compensations]
         try:
             if error is None:
                 # If an enclosing saga fails later, it undoes this block, too.

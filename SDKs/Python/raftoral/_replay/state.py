@@ -46,6 +46,10 @@ def changed(event_id: int, recorded: str, instead: str) -> Mismatch:
 
 
 class RunState(RunLoop):
+    __slots__ = (
+        "counts", "function", "host", "main", "notes", "open", "original_id", "pins", "queue", "recorded", "room", "unsent",
+        "unwanted", "workflow_id",
+    )  # fmt: skip
     function: Definition
     main: Task
     # Its keys derive from this: the run that resets and repairs have started from, or what its parent or predecessor has chosen.
@@ -148,6 +152,7 @@ class RunState(RunLoop):
 class Operation(Future):
     """What a function asks the cluster for. An event of the history completes it."""
 
+    __slots__ = "id", "name", "run", "scopes"
     # Of the event that records its command.
     event_id = 0
     is_unwanted = False

@@ -35,7 +35,8 @@ class Cache:
             entry.run.evict()
 
     def put(self, key: str, entry: Entry) -> None:
-        self.evict(key)
+        if key in self.entries:
+            self.evict(key)
         self.entries[key] = entry
         self.byte_count += entry.byte_count
         # A single history beyond the limit stays, or each of its steps would need a replay.

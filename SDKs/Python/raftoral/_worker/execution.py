@@ -72,10 +72,6 @@ class Execution:
         return f"attempt {self.task.attempt} of {self.task.activity_id} in {self.task.workflow_execution.workflow_id!r}"
 
     @functools.cached_property
-    def timeout(self) -> float:
-        return self.task.start_to_close_timeout.ToNanoseconds() / 1e9 or math.inf
-
-    @functools.cached_property
     def has_own_timeout(self) -> bool:
         """Then only the body counts, and neither a wait before it nor the upload after it."""
         return _OWN_TIMEOUT_ENTRY in self.task.retry_policy.non_retryable_error_types
@@ -134,11 +130,11 @@ class Execution:
 
     def call_body(self) -> Awaitable[Any]:
         body, args, kwargs = self.step.call
-        call: Callable[[], Awaitable[Any]] = functools.partial(body, *args, **kwargs)
-        if not inspect.iscoroutinefunction(body):
-            return self.call_in_thread(call)
+        if self.step.needs_thread():
+            return self.call_in_thread(functools.partial(body, *args, **kwargs))
         self.began = self.began or self.loop.time()
-        return call()
+        running: Awaitable[Any] = body(*args, **kwargs)
+        return running
 
     async def call_in_thread(self, body: Callable[[], Any]) -> Any:
         def timed() -> Any:
@@ -218,7 +214,8 @@ class Execution:
         self.lease.renew_if_due(now, self.abort)
 
     def check_timeout(self, now: float) -> None:
-        waited, timeout = now - self.arrived, self.timeout
+        span = self.task.start_to_close_timeout
+        waited, timeout = now - self.arrived, span.seconds + span.nanos / 1e9 or math.inf
         if waited <= max(timeout - _RETURN_SECONDS, timeout / 2):
             return
         if self.has_own_timeout:

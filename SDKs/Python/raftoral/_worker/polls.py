@@ -48,6 +48,8 @@ class Polls(Generic[Task]):
         self.sent = self.resume_at = self.warn_at = 0.0
         # The polls of a frozen worker must end before its leases do, or they would take its runs again. Temporal needs over 2 s.
         self.timeout = min(45, max(worker.lease / 2, 1 if worker.client.is_raftoral else 3))
+        # A task's lease began during its poll. Only a poll that may last longer than half a lease is given the benefit.
+        self.benefit = max(0, self.timeout - worker.lease / 2)
 
     def open(self, count_max: int) -> None:
         """Adds at most so many polls."""
@@ -74,9 +76,8 @@ class Polls(Generic[Task]):
             self.wanted_count = max(POLL_COUNT_MIN, self.wanted_count - 1)
             self.resume_at = sent + 0.05
         else:
-            self.wanted_count = min(POLL_COUNT_MAX, self.wanted_count + 1)
-            # The task's lease began during the poll. Only a poll that may last longer than half a lease is given the benefit.
-            self.take(task, min(now, sent + max(0, self.timeout - self.worker.lease / 2)))
+            self.wanted_count += self.wanted_count < POLL_COUNT_MAX
+            self.take(task, min(now, sent + self.benefit))
         self.refill()
 
 

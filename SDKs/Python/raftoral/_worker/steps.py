@@ -4,7 +4,6 @@ An attempt comes by a poll, or with the answer to the workflow task that has sch
 """
 
 import functools
-import inspect
 from collections.abc import Callable, Iterable, Sequence
 from typing import Protocol
 
@@ -27,10 +26,6 @@ FindStep = Callable[[Task, Callable[[Step | BaseException], None]], None]
 
 class _Worker(Poller, Protocol):
     def report(self, workflow_id: str, error: BaseException) -> None: ...
-
-
-def _needs_thread(step: Step) -> bool:
-    return not inspect.iscoroutinefunction(step.call[0])
 
 
 class Steps:
@@ -57,8 +52,9 @@ class Steps:
         self.surplus: dict[Execution, float] = {}
         self.running: set[Execution] = set()
         self.in_threads: set[Execution] = set()
-        self.reserved: set[Step] = set()
-        self.reserved_threads: set[Step] = set()
+        # The addresses of steps, whose own hash is slow. Their workflow tasks keep them until `release`.
+        self.reserved: set[int] = set()
+        self.reserved_threads: set[int] = set()
         self.polls = {
             name: Polls(worker, pb.PollActivityTaskQueue, {"name": name}, self.take, self.poll) for name in worker.queues
         }
@@ -95,14 +91,14 @@ class Steps:
         room = self.free_slot_count()
         for polls in self.polls.values():
             room -= polls.open_count
-        if needs_thread := _needs_thread(step):
+        if needs_thread := step.needs_thread():
             self.note_thread(step)
             room = min(room, self.free_thread_count() - sum(polls.open_count for polls in self.threaded_polls()))
         step.is_eager = room > 0 and not (step.options.queue or self.worker.is_stopping or self.keeper.is_starved)
         if step.is_eager:
-            self.reserved.add(step)
+            self.reserved.add(id(step))
             if needs_thread:
-                self.reserved_threads.add(step)
+                self.reserved_threads.add(id(step))
         return step.is_eager
 
     def note_thread(self, step: Step) -> None:
@@ -112,8 +108,8 @@ class Steps:
     def release(self, steps: Iterable[Step]) -> None:
         """Ends the reservations of a workflow task. The server may have put its steps into the queue instead."""
         for step in steps:
-            self.reserved.discard(step)
-            self.reserved_threads.discard(step)
+            self.reserved.discard(id(step))
+            self.reserved_threads.discard(id(step))
         if self.is_short:
             self.poll()
 
@@ -148,7 +144,7 @@ class Steps:
         """Returns False if it has no room."""
         if len(self.running) >= self.slot_count:
             return False
-        if _needs_thread(execution.step):
+        if execution.step.needs_thread():
             self.note_thread(execution.step)
             if len(self.in_threads) >= self.thread_count:
                 return False

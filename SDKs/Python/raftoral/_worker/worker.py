@@ -135,7 +135,8 @@ class Worker:
 
     def poll(self) -> None:
         for polls in self.polls:
-            polls.open(self.runs.free_count() - polls.open_count)
+            if polls.open_count < polls.wanted_count:
+                polls.open(self.runs.free_count() - polls.open_count)
 
     async def stop(self) -> None:
         """The server ends the polls. A poll that the worker cancelled could lose a task that is on its way."""

@@ -1,5 +1,7 @@
 """One workflow task: its events go to the run, and the commands that the history lacks go back."""
 
+import functools
+
 from .._errors import CallError, Mismatch, UsageError
 from .._replay.formats import flags_of
 from .._replay.history import feed, seen_marker
@@ -11,6 +13,7 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.codec import payloads_of
 from .._wire.failures import new_failure
+from .._wire.rules import Rules
 from .cache import Entry
 from .owners import TaskOwner
 
@@ -23,6 +26,11 @@ HISTORY_SHARE_MAX = 0.95
 _EVENTS_OF_STEP = 6
 _REFUSALS = "PERMISSION_DENIED", "OUT_OF_RANGE"
 Completion = pb.RespondWorkflowTaskCompletedRequest
+
+
+@functools.cache
+def _first_fields(rules: Rules) -> bytes:
+    return Completion(sdk_metadata={"sdk_name": "raftoral-python", "lang_used_flags": flags_of(rules)}).SerializeToString()
 
 
 def query_result(run: Run, query: pb.WorkflowQuery, error: BaseException | None = None) -> pb.WorkflowQueryResult:
@@ -96,10 +104,10 @@ class WorkflowTask:
             self.send(completion, None)
 
     def completion(self, run: Run) -> Completion:
-        task, completion = self.task, Completion(task_token=self.task.task_token)
+        task, completion = self.task, Completion()
+        completion.task_token = task.task_token
         if not run.has_recorded_rules:
-            completion.sdk_metadata.sdk_name = "raftoral-python"
-            completion.sdk_metadata.lang_used_flags.extend(flags_of(run.rules))
+            completion.MergeFromString(_first_fields(run.rules))
         if task.messages or run.updates.admitted or run.updates.outcomes:
             run.updates.deliver(task.messages, completion)
         if run.notes:

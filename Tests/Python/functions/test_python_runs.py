@@ -288,10 +288,11 @@ def test_a_large_result_holds_back_only_steps(history, monkeypatch):
     other = raftoral.App("runs").remote("other", queue="others")
 
     async def work(ctx):
-        await asyncio.gather(*(ctx.child(other) for _ in range(30)), ctx.send("other", "go"), *(ctx.step(int) for _ in range(30)))
+        children, steps = [ctx.child(other) for _ in range(30)], [ctx.step(int) for _ in range(30)]
+        await asyncio.gather(*children, ctx.send("other", "go"), *steps, ctx.sleep(1))
 
     assert decide(history, work) is None
-    assert [one.HasField("schedule_activity_task_command_attributes") for one in commands] == [False] * 31 + [True] * 24
+    assert [one.HasField("schedule_activity_task_command_attributes") for one in commands] == [False] * 31 + [True] * 24 + [False]
 
 
 @needs_raftoral

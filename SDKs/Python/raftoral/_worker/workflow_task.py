@@ -137,14 +137,19 @@ class WorkflowTask:
         open_count = sum(one.is_work for one in run.recorded.values()) if run.recorded else 0
         step_count = sum(isinstance(one, Step) for one in run.recorded.values()) if open_count else 0
         can_pause = self.worker.client.limits.pauses_steps
+        are_steps_held = False
         for operation in list(run.unsent.values()):
-            if operation.is_work and open_count >= OPEN_WORK_COUNT_MAX:
+            is_step = isinstance(operation, Step)
+            if is_step and are_steps_held or operation.is_work and open_count >= OPEN_WORK_COUNT_MAX:
                 continue
             if byte_count > INPUT_BYTE_COUNT_MAX:
                 completion.force_create_new_workflow_task = True
                 break
-            is_step = isinstance(operation, Step)
             if not self.has_room(open_count + 1, step_count if is_step else 0):
+                # A deadline must begin while steps wait for room.
+                if is_step and step_count:
+                    are_steps_held = True
+                    continue
                 # The open work usually needs less room than is set aside for it.
                 if open_count:
                     break

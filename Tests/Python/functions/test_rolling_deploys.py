@@ -106,4 +106,4 @@ def test_a_shard_finds_the_one_newer_worker_among_many(processes):
         for number in range(3):
             work(site, run, f"job-{number}", shared)
         # Had the workers taken turns, these polls would have expired first.
-        assert all([one.cancel() for one in older])
+        assert all(one.cancel() for one in older)

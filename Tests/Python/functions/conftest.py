@@ -1,6 +1,11 @@
 """A server for each module, and a site for each language, with and without the cache."""
 
+import zipfile
+from pathlib import Path
+
 import pytest
+
+RELEASES = Path(__file__).resolve().parents[2] / "Releases"
 
 
 def pytest_collection_modifyitems(config, items):
@@ -46,6 +51,22 @@ def site(processes, address, language, cache_size):
 
     with Site(processes, address, language, cache=cache_size) as opened:
         yield opened
+
+
+@pytest.fixture(params=sorted(path.parent.name for path in RELEASES.glob("*/raftoral-*.whl")))
+def packages(request, language, tmp_path):
+    """A folder with the released package `raftoral`."""
+    from compatibility.releases import unpack
+
+    [package] = (RELEASES / request.param).glob("raftoral-*.whl" if language == "python" else "raftoral-*.tgz")
+    folder = tmp_path / "packages"
+    if language == "python":
+        with zipfile.ZipFile(package) as wheel:
+            wheel.extractall(folder)
+    else:
+        unpack(package, folder)
+        (folder / "package").rename(folder / "raftoral")
+    return folder
 
 
 @pytest.fixture

@@ -1,21 +1,13 @@
 """Changed TypeScript code continues rightly, or stalls. Tests/TypeScript has the generator, and the tests of single rules."""
 
 import json
-import subprocess
 
 from compatibility.releases import RELEASES, unpack
-from functions.sites import IS_LONG, needs_raftoral, node_command
-from support.nodes import PATIENCE
+from functions.programs import SCALE, output
+from functions.sites import needs_raftoral, node_command
 from support.reference_data import REPOSITORY
 
 FOLDER = REPOSITORY / "Tests/TypeScript"
-SCALE = 50 if IS_LONG else 1
-
-
-def output(folder, *command):
-    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=4 * SCALE * PATIENCE, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
 
 
 def test_an_edit_that_is_deployed_at_any_task_continues_rightly_or_stalls(tmp_path):

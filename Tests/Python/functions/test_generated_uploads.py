@@ -11,9 +11,9 @@ import pytest
 from raftoral._wire.channel import Channel
 from raftoral._wire.settings import Settings
 
+from functions.programs import probe
 from functions.scripted_peer import GRPC, Peer, headers, success
 from functions.sites import IS_LONG
-from functions.test_transport import probe
 from support import http2_frames as h2
 from support.nodes import PATIENCE
 

@@ -4,11 +4,9 @@ import json
 import random
 import signal
 import subprocess
-import zipfile
 
 import pytest
 
-from compatibility.releases import RELEASES, unpack
 from functions.generated_programs import Generator, Judge, signals
 from functions.sites import IS_LONG, Site, failure, interpreter, needs_raftoral, result
 from support.nodes import PATIENCE, wait_for
@@ -38,20 +36,6 @@ require("raftoral/testing").serve(app).then(async (environment) => {
 });
 """],
 }
-
-
-@pytest.fixture(params=sorted(path.parent.name for path in RELEASES.glob("*/raftoral-*.whl")))
-def packages(request, language, tmp_path):
-    """A folder with the released package `raftoral`."""
-    [package] = (RELEASES / request.param).glob("raftoral-*.whl" if language == "python" else "raftoral-*.tgz")
-    folder = tmp_path / "packages"
-    if language == "python":
-        with zipfile.ZipFile(package) as wheel:
-            wheel.extractall(folder)
-    else:
-        unpack(package, folder)
-        (folder / "package").rename(folder / "raftoral")
-    return folder
 
 
 @pytest.fixture

@@ -8,7 +8,6 @@ import raftoral
 from temporalio.api.workflowservice import v1 as service
 
 from functions.sites import Site, needs_raftoral, result
-from functions.test_released_sdks import packages  # noqa: F401
 from sharding.groups import Groups
 from support.nodes import PATIENCE
 
@@ -45,7 +44,7 @@ def work(site, run, name, queue):
 
 
 @pytest.mark.parametrize("packages", [FORMAT_1_RELEASE], indirect=True)
-def test_older_workers_leave_newer_runs_alone_and_continue_their_own(processes, address, language, packages):  # noqa: F811
+def test_older_workers_leave_newer_runs_alone_and_continue_their_own(processes, address, language, packages):
     with concurrent.futures.ThreadPoolExecutor() as threads, Site(processes, address, language, program="jobs", lease=60) as site:
         # Without a cache, and with a queue for the steps, every task goes through a queue that both versions poll.
         shared, later = f"{site.queue}-shared", f"{site.queue}-later"

@@ -1,12 +1,9 @@
 """Conformance case 25: the SDKs' own HTTP/2 against other implementations, and connections as production has them."""
 
-import collections
 import hashlib
-import json
 import multiprocessing
 import random
 import signal
-import subprocess
 import time
 
 import pytest
@@ -14,19 +11,12 @@ import raftoral
 
 from access.certificates import peer_flags, server_flags
 from functions import odd_servers
-from functions.sites import IS_LONG, Site, command_of, needs_raftoral, result
+from functions.programs import probe
+from functions.sites import IS_LONG, Site, needs_raftoral, result
 from support import http2_frames as h2
-from support.nodes import PATIENCE, free_port, wait_for
+from support.nodes import free_port, wait_for
 
 LARGEST = (2 << 20) - 100
-
-
-def probe(language, address, **options):
-    """In each of `rounds`, a new channel sends messages of `sizes` at once, and with `beats` small ones meanwhile. Counts the ends of the calls."""
-    command = [*command_of(language, "probe"), json.dumps({"address": address, **options})]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=5 * PATIENCE, check=False)
-    assert (done.returncode, done.stderr) == (0, "")
-    return collections.Counter(done.stdout.split())
 
 
 def test_25_nghttpd_with_padding_small_windows_and_exhausted_stream_ids(processes, language):

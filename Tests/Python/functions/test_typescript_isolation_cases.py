@@ -2,8 +2,8 @@
 
 import json
 
+from functions.programs import SCALE, output
 from functions.sites import command_of, needs_raftoral
-from functions.test_generated_typescript import SCALE, output
 
 
 @needs_raftoral

@@ -46,7 +46,8 @@ export async function workerMain(): Promise<void> {
 
 export async function clientMain(): Promise<void> {
   const connection = await app.connect(undefined, { codec: compression });
-  const run = await placeOrder("order-7", "ada", 900);
+  // `use` chooses the connection. You need it only if the app is connected to several namespaces.
+  const run = await connection.use(() => placeOrder("order-7", "ada", 900));
   assert.equal(await run.result(), "receipt for 900");
   await connection.close();
 }

@@ -4,6 +4,8 @@ import { causes, fieldsText, payloadValue, withoutTicket } from "./payloads.js";
 
 /** A Swift workflow names its timers `POSITION-EPOCH/KEY` (Sources/3-StateMachine/Engine/SwiftRuns/FunctionEvents.swift). */
 const SWIFT_TIMER = /^(within\/)?\d+(?:-\d+)+\/(.+)$/s;
+/** What the SDKs record for their own replays (docs/internals/formats.md). */
+const BOOKKEEPING = /^raftoral\/(seen|wait|value|wake)$/;
 /** @type {Record<string, Tone>} */
 const ENDS = {
   COMPLETED: "done", FIRED: "done", SIGNALED: "done", CONTINUED_AS_NEW: "done", FAILED: "failed", TIMED_OUT: "failed",
@@ -162,10 +164,11 @@ export class History {
         continue;
       }
       if (a.signalName === "raftoral/stream" && this.addBatch(a.input, id)) continue;
+      if (BOOKKEEPING.test(a.markerName ?? a.signalName ?? "")) continue;
       const begun = begin(type, a, before);
       if (!begun) continue;
       const summary = metadataText(event.userMetadata?.summary);
-      const name = (begun.kind === "timer" && summary) || begun.name || "";
+      const name = ((begun.kind === "timer" || a.markerName === "raftoral/unfit") && summary) || begun.name || "";
       /** @type {Step} */
       const step = { id, kind: "", tone: "note", start: this.time, ...begun, name, taskEventId: Number(a.workflowTaskCompletedEventId) };
       if (summary !== name && step.kind !== "start") step.summary = event.userMetadata?.summary;

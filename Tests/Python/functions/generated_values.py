@@ -22,6 +22,7 @@ from typing_extensions import TypedDict
 
 Color = enum.Enum("Color", {"RED": "1", "BLUE": 2})
 Grade = enum.StrEnum("Grade", {"GOOD": "1", "BAD": "b"})
+Right = enum.IntFlag("Right", "READ WRITE")
 _numbers = itertools.count()
 
 
@@ -52,6 +53,7 @@ LEAVES = [
     Typed(pathlib.Path, st.just(pathlib.Path("a/1"))), Typed(Fraction, st.just(Fraction(1, 3))),
     Typed(IPv4Address, st.just(IPv4Address("127.0.0.1"))), Typed(Literal["1", 2], st.sampled_from(["1", 2])),
     Typed(Annotated[int, pydantic.Field(gt=0)], st.integers(1)),
+    Typed(Right, st.integers(0, 7).map(Right)), Typed(pydantic.PastDate, st.dates(max_value=date(2001, 2, 3))),
     Typed(Row, st.builds(lambda id, price, day: Row(id=id, price=price, **day), st.uuids(), DECIMALS, st.fixed_dictionaries({}, optional={"day": st.dates()}))),
 ]  # fmt: skip
 CONFIGS = [{}, {"frozen": True, "extra": "forbid"}, {"alias_generator": str.upper, "serialize_by_alias": True, "validate_by_name": True}, {"strict": True}]

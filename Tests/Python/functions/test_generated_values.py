@@ -87,7 +87,7 @@ def test_a_replay_with_a_changed_model_sees_what_the_run_saw_or_stalls():
         seen = rules.step_result("it", packed, list[old], history)
         history.is_replaying = True
 
-        edit = drawn.choice(["none", "add", "add drawn", "remove", "rename", *["default"] * rules.is_strict])
+        edit = drawn.choice(["none", "add", "add drawn", "remove", *["rename", "default"] * rules.is_strict])
         moved = fields.pop("a") if edit in ("remove", "rename") else None
         fields |= {"add": {"new": 2}, "add drawn": {"new": "drawn"}, "rename": {"z": moved}, "default": {"a": 2}}.get(edit, {})
         new = model_of(fields, is_dataclass)

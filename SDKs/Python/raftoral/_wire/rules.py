@@ -12,11 +12,11 @@ from .._errors import Unfit, Unstorable, UsageError, log
 from . import schema as pb
 from . import values
 from .stored import notes
+from .stored.accepted import copy_of
 from .stored.annotations import annotations, unwrapped
 from .stored.gaps import records_in
 from .stored.hints import ANY, Hint, hint_of
 from .stored.pins import Pin
-from .stored.reader import Reader
 from .stored.results import call_hint
 from .stored.shapes import ATOMS, Problem, ValidatorBug
 from .values import NOTES_KEY, Parameters
@@ -43,6 +43,12 @@ def _log_once(what: str, problem: Problem) -> None:
     if key not in _logged and len(_logged) < LOGGED_LOSS_COUNT_MAX:
         _logged.add(key)
         log.warning("%s does not come back as it was stored: %s. A strict app refuses this", what, problem)
+
+
+def _recorded(pins: Pins | None, key: str) -> dict[str, Any] | None:
+    """The content of a pin, or None in the first read."""
+    pinned = pins.pinned(key) if pins else None
+    return values.take(pinned) if pinned is not None else {} if pins and pins.is_replaying else None
 
 
 def _readable(source: Any, what: str) -> Hint:
@@ -83,8 +89,7 @@ class Rules:
         except Problem as problem:
             raise Unstorable(f"{what} cannot be stored: {problem}. Use JSON's types, a dataclass or a model") from None
         if stored.loss and self.is_strict:
-            remedy = "Name its exact class in the type hint, or leave that part out"
-            raise Unstorable(f"{what} cannot be stored in a strict app: {stored.loss}. {remedy}")
+            raise Unstorable(f"{what} cannot be stored in a strict app: {stored.loss}. {stored.loss.remedy}")
         if stored.loss:
             _log_once(what, stored.loss)
         values.put_json(stored.data, payload)
@@ -112,7 +117,16 @@ class Rules:
             self.put(item, packed.payloads.add(), hint, what)
         return packed
 
-    def take(self, payload: pb.Payload, hint: Any, what: str, pins: Pins | None = None, key: str = "", is_own: bool = False) -> Any:
+    def take(
+        self,
+        payload: pb.Payload,
+        hint: Any,
+        what: str,
+        pins: Pins | None = None,
+        key: str = "",
+        is_own: bool = False,
+        is_step: bool = False,
+    ) -> Any:
         """Raises `Unfit` for a wrong value, and another `UsageError` for a wrong hint or codec.
 
         With `is_own`, the hint is the one with which the value was written, unless the code has changed.
@@ -133,21 +147,34 @@ class Rules:
                 if hint is Any or type(value) is hint:
                     return value
             declared = _readable(hint, what)
-            value, reader = notes.read(payload.data, noted, declared, self.is_strict, is_own)
+            try:
+                value, reader = notes.read(payload.data, noted, declared, self.is_strict, is_own)
+            except Problem:
+                copy = (_recorded(pins, key) or {}).get("accepted")
+                accepted = declared.may_expire and notes.read_accepted(payload.data, noted, declared, self.is_strict, copy, is_step)
+                if not accepted:
+                    raise
+                value, reader = accepted
+            for doubt in reader.doubts:
+                self._doubt(what, doubt)
             if is_own and reader.was_exact and reader.conversion_count:
                 self._doubt(what, Problem(f"was stored with other types than {declared} has now; keep the former ones"))
-            if (reader.conversion_count or reader.incomplete) and declared.records:
-                self._settle(value, json.loads(payload.data), declared, reader, what, pins, key)
+            has_copy = is_step and (reader.was_exact or "accepted" in reader.notes)
+            needs_copy = bool(reader.conversion_count or reader.has_validated) and not has_copy and declared.may_expire
+            if needs_copy or (reader.conversion_count or reader.incomplete) and (declared.records or declared.has_labels):
+                pin = Pin(_recorded(pins, key), reader, functools.partial(self._doubt, what))
+                if needs_copy and pins and pin.is_first:
+                    pin.accepted = copy_of(value, payload.data, declared, self.is_strict)
+                self._settle(value, json.loads(payload.data), declared, pin, pins, key)
             return value
         except ValidatorBug as problem:
             raise UsageError(f"{what} cannot be read: {problem}. Fix the validator, or let it raise ValueError") from None
         except (Problem, ValueError, RecursionError) as problem:
             raise Unfit(f"{what} does not fit its type hint: {problem}") from None
 
-    def _settle(self, value: Any, data: Any, hint: Hint, reader: Reader, what: str, pins: Pins | None, key: str) -> None:
-        pinned = pins.pinned(key) if pins else None
-        recorded = values.take(pinned) if pinned is not None else {} if pins and pins.is_replaying else None
-        pin = Pin(recorded, reader, functools.partial(self._doubt, what))
+    def _settle(self, value: Any, data: Any, hint: Hint, pin: Pin, pins: Pins | None, key: str) -> None:
+        if self.is_strict and hint.has_labels:
+            pin.check_meanings(value)
         records = list(filter(pin.concerns, records_in(value, data, hint)))
         pin.check_gains(records)
         for found in records:
@@ -170,7 +197,7 @@ class Rules:
         """The error of a result that does not fit names the step for the diagnosis."""
         try:
             payloads = packed.payloads
-            return self.take(payloads[0], hint, f"the value of {step_id}", pins, step_id, True) if payloads else None
+            return self.take(payloads[0], hint, f"the value of {step_id}", pins, step_id, True, True) if payloads else None
         except ValueError as error:
             vars(error)["_unfit_step_id"] = step_id
             raise

@@ -57,12 +57,17 @@ def build(hint: Hint, data: Any, entries: Entries, is_same: bool, is_loose: bool
     # An initializer may change a container in place.
     items = {name: copy.copy(item) if isinstance(item, list | dict | set) else item for name, item in exact.items()}
     items |= entries.open
+    if entries.open:
+        items = {name: items[name] for name in (*record.fields, *items) if name in items}
     absent = [name for name, field in record.fields.items() if field.is_required and name not in items]
     try:
         value = _initialized(hint, data, items if is_whole else entries.unknown | items, entries, absent)
     except Problem:
+        if record.may_derive_private and not is_loose:
+            raise
         may_bypass = record.is_pydantic or all(items[name] is None for name in entries.problems)
-        if not (is_whole or is_same and is_loose and may_bypass and (record.is_table or not absent)):
+        has_only_grown = is_same and record.is_pydantic and not (entries.open or entries.unknown or absent or record.excluded)
+        if not (is_whole or has_only_grown or is_same and is_loose and may_bypass and (record.is_table or not absent)):
             raise
         value = record.construct(items)
     if is_same:

@@ -10,8 +10,8 @@ from enum import Enum
 from typing import Any
 from uuid import UUID
 
-from .records import MISSING, Record, generic_origin, record_of
-from .shapes import ATOMS, Problem, is_plain
+from .records import MISSING, Record, generic_origin, lineage, record_of
+from .shapes import ATOMS, NotStored, Problem, is_plain, unboxed
 
 _NUMBERS = (int, float, Decimal)
 _SIMPLE = frozenset({float, Decimal, UUID, date, bytes})
@@ -37,17 +37,18 @@ def _zone(value: datetime | time) -> object:
     return value.tzinfo if value.tzinfo and value.tzinfo.utcoffset(None) is None else value.utcoffset()
 
 
-def compare(value: Any, read: Any, converted: Container[int], is_strict: bool) -> None:
-    """Raises the first loss. `converted` has the ids of what the hint has made of JSON's types, which is no loss."""
+def compare(value: Any, read: Any, converted: Container[object], is_strict: bool) -> None:
+    """Raises the first loss. `converted` is the reader's: what the hint has asked for is no loss."""
     cls, other = type(value), type(read)
     if cls is other and cls in _SIMPLE and value == read:
         return
     if cls is not other and generic_origin(cls) is not generic_origin(other):
         if read is MISSING:
-            raise Problem("is not stored")
+            raise NotStored("is not stored")
         if isinstance(value, Iterator) or is_plain(value) and read is not None or cls in (dict, *_COLLECTIONS) and id(read) in converted:
             return
-        if other in (*_NUMBERS, str) and isinstance(value, (*_NUMBERS, str)) and not isinstance(value, Enum) and value == read:
+        is_equal = other in (*_NUMBERS, str, bool) and isinstance(bare := unboxed(value), (*_NUMBERS, str)) and bare == read
+        if is_equal and (not isinstance(value, Enum) or lineage(generic_origin(cls))[0] in converted):
             return
         # Only a hint gives a strict reader another container.
         if not (is_strict and cls in _COLLECTIONS and other in _COLLECTIONS):
@@ -61,14 +62,14 @@ def compare(value: Any, read: Any, converted: Container[int], is_strict: bool) -
             raise problem.within(key) from None
 
 
-def _parts(value: Any, read: Any, converted: Container[int]) -> Iterable[tuple[object, Any, Any]]:
+def _parts(value: Any, read: Any, converted: Container[object]) -> Iterable[tuple[object, Any, Any]]:
     if record := record_of(type(value)):
         state, read_state = _state(record, value), _state(record, read)
         if record.is_table and (absent := [name for name in record.fields if state[name] is MISSING]):
             raise Problem("is not loaded; refresh the row after its commit", absent[0])
         for name in record.unstored_names(state):
             if type(state[name]) is not type(kept := read_state.get(name, MISSING)) or state[name] != kept:
-                raise Problem("is not stored", name)
+                raise NotStored("is not stored", name)
         return zip(state, state.values(), map(read_state.get, state, itertools.repeat(MISSING)), strict=True)
     if id(read) in converted or isinstance(value, Iterator):
         return ()

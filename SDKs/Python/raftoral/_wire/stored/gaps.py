@@ -54,6 +54,34 @@ class Found(NamedTuple):
         except TypeError:
             return bool(factory(vars(self.value)) != item)
 
+    def drawn_private(self) -> list[str]:
+        """The attributes beside the fields that another read may fill otherwise. A lock or a client is no value."""
+        held = self.record.private(self.value)
+        by_identity: object = object.__eq__
+        names = [name for name, item in held.items() if name not in self.record.fields and type(item).__eq__ is not by_identity]
+        if not names:
+            return []
+        try:
+            again = self.record.private(validated(self.member, self.data["root"] if self.record.is_root else self.data))
+        except Problem:
+            again = held
+        declared = getattr(self.record.cls, "__private_attributes__", {})
+
+        def is_drawn(name: str) -> bool:
+            item, has_factory = held[name], getattr(declared.get(name), "default_factory", None)
+            may_be_clock = has_factory and isinstance(item, date | time | int | float) and item
+            return bool(may_be_clock) or item is not again.get(name) and (item != again.get(name)) is True
+
+        return list(filter(is_drawn, names))
+
+    def still_derives(self, key: str) -> bool:
+        """Whether a property gives what was stored under its name."""
+        try:
+            item = getattr(self.value, key)
+            return bool(item == self.data[key] or item == validated(hint_of(type(item)), self.data[key]))
+        except Exception:  # noqa: BLE001
+            return False
+
     def fits(self, key: str, name: str) -> bool:
         """Whether the data of `key` would give the field `name` another value."""
         try:

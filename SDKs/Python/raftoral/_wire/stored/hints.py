@@ -6,6 +6,8 @@ import inspect
 import types
 import typing
 from collections.abc import Iterable, Iterator, Mapping
+from datetime import date, datetime
+from enum import Enum
 from typing import Annotated, Any, Literal, Self, TypeVar
 
 from ..._errors import UsageError
@@ -15,6 +17,8 @@ from .records import CACHED_TYPE_COUNT_MAX, Unresolved, class_hints, generic_ori
 # The parts of one hint that are examined. A generic class that nests itself can have endless ones.
 _PART_COUNT_MAX = 2_000
 _QUALIFIERS = ("Required", "NotRequired", "ReadOnly", "Final")
+# At run time, these constraints of pydantic are classes without instances.
+_TIMES = {"FutureDate": date, "PastDate": date, "FutureDatetime": datetime, "PastDatetime": datetime}
 UNIONS = (typing.Union, types.UnionType)
 
 
@@ -67,6 +71,8 @@ class Hint:
         if isinstance(source, TypeVar):
             default = getattr(source, "has_default", bool)() and getattr(source, "__default__", None)
             return source.__constraints__ or [default or source.__bound__ or Any]
+        if self.cls and self.cls.__module__ == "pydantic.types" and self.cls.__name__ in _TIMES:
+            return [Annotated[_TIMES[self.cls.__name__], source]]
         if isinstance(source, typing.NewType):
             return [source.__supertype__]
         if type(origin).__name__ == "TypeAliasType":
@@ -175,6 +181,31 @@ class Hint:
     @functools.cached_property
     def records(self) -> list["Hint"]:
         return [member for hint in self._reachable() for member in hint.members if member.record]
+
+    @functools.cached_property
+    def derived(self) -> frozenset[str]:
+        return frozenset(name for one in self.records if one.record for name in one.record.derived.values())
+
+    @functools.cached_property
+    def has_labels(self) -> bool:
+        members = [member for hint in self._reachable() for member in hint.members]
+        classes = [cls for member in members for cls in (member.cls, *map(type, member.literals)) if cls]
+        return any(issubclass(cls, Enum) or hasattr(cls, "_fields") for cls in classes)
+
+    @functools.cached_property
+    def may_expire(self) -> bool:
+        """Whether its validation reads the clock, or runs the user's code, which may do so."""
+        waiting, seen = [self.adapter.core_schema] if self.adapter else [], set()
+        for part in waiting:
+            if isinstance(part, dict | list | tuple) and id(part) not in seen:
+                seen.add(id(part))
+                waiting += [part[key] for key in part if key != "serialization"] if isinstance(part, dict) else part
+            if isinstance(part, dict):
+                module = getattr(function := part.get("function"), "__module__", None) or ""
+                is_users = callable(function) and not module.startswith("pydantic.")
+                if is_users or any(map(part.get, ("now_op", "post_init", "custom_init"))):
+                    return True
+        return False
 
     @functools.cached_property
     def adapter(self) -> Any:

@@ -1,7 +1,8 @@
 """The notes in a payload's metadata: a JSON object beside the data.
 
 `forms` lists the paths and kinds of what JSON lacks, for all languages. The other keys are Python's: `shapes` and `root`;
-`hint`, if the writer had one, is "exact" or "converts"; `rivals` and `loose` are described in `Hint` and `Reader`.
+`hint`, if the writer had one, is "exact" or "converts"; `rivals` and `loose` are described in `Hint` and `Reader`;
+`derived` names the properties of its classes; `accepted` is a copy of what the hint has converted it to.
 """
 
 import json
@@ -9,10 +10,12 @@ from typing import Any, NamedTuple
 
 from ..._errors import UsageError
 from ..values import from_json, to_json
+from .accepted import copy_of, restore
 from .building import problem_of
 from .comparison import compare
 from .hints import ANY, Hint
 from .reader import Reader
+from .records import record_of
 from .shapes import BINARY, ENCODINGS, PLAIN, Problem, is_plain
 from .writer import Writer
 
@@ -39,6 +42,9 @@ def write(value: object, hint: Hint | None, is_strict: bool) -> Stored:
         notes["hint"] = "converts"
         if hint.rivals:
             notes["rivals"] = hint.rivals
+    derived = {name for record in map(record_of, writer.classes.values()) if record for name in record.derived.values()}
+    if derived := derived.union(hint.derived if hint else ()):
+        notes["derived"] = sorted(derived)
     loss = None
     for attempt in [notes, notes | {"loose": True}] if hint else [notes]:
         reader = Reader(attempt, is_strict, None if hint else writer.classes)
@@ -49,6 +55,8 @@ def write(value: object, hint: Hint | None, is_strict: bool) -> Stored:
             continue
         if hint and not reader.conversion_count:
             attempt["hint"] = "exact"
+        elif hint and hint.may_expire and (accepted := copy_of(read, text, hint, is_strict)):
+            attempt["accepted"] = accepted
         return Stored(text, to_json(attempt), _loss(value, read, reader))
     return Stored(text, to_json(notes), loss)
 
@@ -58,7 +66,7 @@ def _needs_no_notes(value: object, text: bytes, hint: Hint) -> bool:
         found = read(text, b"", hint, False)[0]
     except Problem:
         return False
-    return is_plain(found) and found == value and to_json(found) == text
+    return not hint.may_expire and is_plain(found) and found == value and to_json(found) == text
 
 
 def _loss(value: object, read: object, reader: Reader) -> Problem | None:
@@ -108,6 +116,20 @@ def _with_forms(data: Any, forms: list[Any]) -> Any:
         elif kind in ("Buffer", "Uint8Array"):
             holder[key] = bytes(holder[key]["data"]) if "data" in holder[key] else ENCODINGS[BINARY](holder[key])
     return top[0]
+
+
+def read_accepted(text: bytes, noted: bytes, hint: Hint, is_strict: bool, pinned: Any, is_step: bool) -> tuple[Any, Reader] | None:
+    """Reads what the run, or the worker of its step, has accepted. Any other writer may have had laxer validators."""
+    notes = json.loads(noted) if noted and is_step else {}
+    if not isinstance(notes, dict):
+        return None
+    copy = pinned or notes.get("accepted") or notes.get("hint") == "exact" and notes
+    if not copy or not (restored := restore(copy, text, hint, is_strict)):
+        return None
+    if copy is notes:
+        return restored
+    reader = Reader(notes, is_strict)
+    return reader.conversion(restored[0], PLAIN), reader
 
 
 def read(text: bytes, noted: bytes, hint: Hint, is_strict: bool, is_own: bool = False) -> tuple[Any, Reader]:

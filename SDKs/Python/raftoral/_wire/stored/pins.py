@@ -2,14 +2,18 @@
 
 The first read records a pin: the defaults that it has drawn, and the keys that it has ignored. A replay takes those defaults.
 If it ignores a further key while a further field takes its default, that field may have been renamed.
+A strict run also records the names that it has given to numbers and positions, and the properties that it could read.
 """
 
+import contextlib
 import copy
 import json
 from collections.abc import Callable
 from typing import Any
 
 from .gaps import Found
+from .hints import ANY
+from .labels import meanings
 from .reader import Reader
 from .records import MISSING
 from .shapes import Problem
@@ -24,14 +28,19 @@ class Pin:
         self.absent: set[str] = set((recorded or {}).get("absent", ()))
         self.defaults: dict[str, Any] = (recorded or {}).get("defaults", {})
         self.shapes = (recorded or {}).get("shapes", ())
+        self.meanings: dict[str, str] = (recorded or {}).get("meanings", {})
+        self.derived: set[str] = set((recorded or {}).get("derived", ()))
+        self.accepted: dict[str, Any] | None = None
         self.writer = Writer()
 
     def content(self) -> dict[str, Any] | None:
         """What the first read must record."""
-        if not self.is_first or not (self.ignored or self.absent):
+        seen = {"meanings": self.meanings, "derived": sorted(self.derived), "accepted": self.accepted}
+        seen = {key: part for key, part in seen.items() if part}
+        if not self.is_first or not (self.ignored or self.absent or self.defaults or seen):
             return None
         names = {"ignored": sorted(self.ignored), "absent": sorted(self.absent)}
-        return {**names, "defaults": self.defaults, "shapes": list(self.writer.table)}
+        return {**names, **seen, "defaults": self.defaults, "shapes": list(self.writer.table)}
 
     def concerns(self, found: Found) -> bool:
         return id(found.value) not in self.reader.identified or id(found.value) in self.reader.incomplete
@@ -42,6 +51,22 @@ class Pin:
         if taken and (filled := self.absent.difference(*(found.absent for found in records))):
             self.doubt(Problem(f"now takes {min(taken)!r}, where the run saw the default of {min(filled)!r}; keep that field"))
 
+    def check_meanings(self, value: object) -> None:
+        for place, name in meanings(value, self.reader.identified):
+            if (former := self.meanings.setdefault(place, name)) != name:
+                self.doubt(Problem(f"has {place}, which was {former!r} and is now {name!r}; keep the former numbers and order"))
+
+    def check_properties(self, found: Found, lost: list[str]) -> None:
+        record, noted = found.record, self.reader.notes.get("derived", ())
+        for name in found.absent if self.derived or noted else ():
+            if record.qualified(name) in (*self.derived, *noted) and name not in record.given_names(found.value):
+                self.doubt(Problem("was a property, and now takes a default; let a validator compute it", *found.path, name))
+        for key in lost:
+            if key in record.derived and not found.still_derives(key):
+                self.doubt(Problem("was stored, and is now a property with another value; keep the field", *found.path, key))
+        if self.is_first and self.reader.is_strict:
+            self.derived.update(name for name in record.derived.values() if name not in noted)
+
     def check(self, found: Found) -> None:
         is_identified = id(found.value) in self.reader.identified
         if not is_identified and (twin := found.twin()):
@@ -50,17 +75,33 @@ class Pin:
         if self.is_first and not is_own:
             self.ignored.update(found.ignored)
         lost = [key for key in found.ignored if key not in self.ignored]
+        self.check_properties(found, lost)
         for name in found.absent if lost else ():
             if found.has_default(name) and name not in found.record.excluded and (self.is_first or name not in self.absent):
                 likely = [key for key in lost if found.fits(key, name) and not found.record.allows_extras]
                 key = (likely or lost)[0]
                 remedy = f"if the field was renamed, give it validation_alias={key!r}, and else keep the former field"
-                problem = Problem(f"takes its default, while the stored {key!r} is ignored; {remedy}", *found.path, name)
-                if likely:
-                    raise problem
-                self.doubt(problem)
+                self.doubt(Problem(f"takes its default, while the stored {key!r} is ignored; {remedy}", *found.path, name))
+
+    def settle_private(self, found: Found) -> None:
+        """Only what is drawn is recorded, because a private attribute may hold a secret."""
+        held, drawn = found.record.private(found.value), found.drawn_private()
+        for name in [name for name in held if name not in found.record.fields]:
+            key = json.dumps(path := (*found.path, name))
+            if self.is_first and name in drawn:
+                with contextlib.suppress(Problem):
+                    written = self.writer.split(held[name])
+                    read = Reader({"shapes": list(self.writer.table)}, True).read(*written, ANY)
+                    if type(read) is type(held[name]) and read == held[name]:
+                        self.defaults[key] = written
+            elif entry := self.defaults.get(key):
+                held[name] = Reader({"shapes": self.shapes}, True).read(entry[0], entry[1], ANY)
+            if name in drawn and key not in self.defaults:
+                self.doubt(Problem("is not stored, so each replay draws another; make it a field or a constant", *path))
 
     def settle(self, found: Found) -> None:
+        if id(found.value) not in self.reader.identified:
+            self.settle_private(found)
         for name in found.absent:
             path = (*found.path, name)
             # Equal defaults share an entry, so that a pin does not grow with a list.

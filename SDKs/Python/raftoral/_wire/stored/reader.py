@@ -10,6 +10,7 @@ from typing import Any
 
 from .building import Entries, build, validated
 from .hints import ANY, Hint, hint_of
+from .labels import labels_of, member_named
 from .records import CACHED_TYPE_COUNT_MAX, MISSING, lineage
 from .shapes import BINARY, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, OtherClass, Problem, Shape, spread
 
@@ -39,6 +40,7 @@ class Reader:
     """Reads one value. A part that its hint admits comes back as it was. Pydantic converts any other, as the hint says."""
 
     def __init__(self, notes: Mapping[str, Any], is_strict: bool, classes: Mapping[int, type] | None = None) -> None:
+        self.notes = notes
         self.table: Sequence[Shape] = notes.get("shapes", [("json",)])
         self.rivals = notes.get("rivals", ())
         # The writer had the same declaration, or another release of it.
@@ -51,9 +53,14 @@ class Reader:
         self.classes = classes
         # Within a model, constraints have been checked.
         self.is_checked = False
+        # The whole value has passed the validators of this hint.
+        self.is_accepted = False
+        self.has_validated = False
+        # What may be read otherwise than it was meant.
+        self.doubts: list[Problem] = []
         self.conversion_count = 0
-        # By id: what the hint has made of JSON's types.
-        self.converted: dict[int, object] = {}
+        # By id: what the hint has made of JSON's types. By name: the classes for which it asks for another.
+        self.converted: dict[int | str, object] = {}
         # By id: the records that may have taken defaults, and whether their own class has written them.
         self.incomplete: dict[int, bool] = {}
         # By id: the instances whose class the shapes have decided.
@@ -76,6 +83,7 @@ class Reader:
                 raise
         if value is not MISSING and not hint.adapter:
             return value
+        self.has_validated = True
         checked = validated(hint, data, value if index or count == self.conversion_count else MISSING)
         if type(checked) is type(value) and checked == value:
             return value
@@ -207,6 +215,8 @@ class Reader:
                 if isinstance(value, Enum) and type(value) not in hint.classes and value not in hint.literals:
                     raise Problem(f"is not one of {hint}")
                 return value if name == names[0] else self.conversion(value, index)
+        if not hint.admits_any:
+            self.converted[names[0]] = hint
         return self.conversion(self.stranger(data, shape, hint, _short(names[0])), index)
 
     def stranger(self, data: Any, shape: Shape, hint: Hint, name: str) -> Any:
@@ -243,11 +253,48 @@ class Reader:
             if hint.record and shape[0] == ("root" if hint.record.is_root else "record"):
                 named = dict(zip(shape[4:], data.values(), strict=True)) if shape[4:] else data
                 return self.record(named, shape[2], shape[3], hint, is_same)
+            if shape[0] == "object" and is_same and (labels := shape[3:]):
+                if issubclass(hint.cls, Enum):
+                    return self.member(data, shape[2], labels, hint)
+                if hint.is_named_tuple and tuple(labels) != hint.cls._fields:
+                    return self.rearranged(data, shape[2], labels, hint)
             return self.other(data, shape[2], hint) if shape[0] == "object" else validated(hint, data)
 
         value = self.best(members, read)
         self.identified[id(value)] = value
         return value
+
+    def member(self, data: Any, index: int, labels: Sequence[str], hint: Hint) -> Any:
+        """The name decides, because `auto()` numbers the members anew when one is added."""
+        named, valued = member_named(hint.cls, labels), MISSING
+        try:
+            valued = self.other(data, index, hint)
+        except Problem:
+            if named is MISSING:
+                raise
+        is_renamed = named is MISSING and not isinstance(valued.value, str) and list(labels_of(valued)) != list(labels)
+        if is_renamed or named is not MISSING and named is not valued and self.is_declared:
+            self.doubts.append(Problem(f"has a member of {hint} whose name or value has changed; keep the former ones"))
+        return valued if named is MISSING else named
+
+    def rearranged(self, data: Any, index: int, labels: Sequence[str], hint: Hint) -> Any:
+        """Reads a named tuple whose fields have changed."""
+        stored = dict(zip(labels, zip(data, spread(self.table[index][1], len(data)), strict=True), strict=True))
+        names, items = hint.cls._fields, dict(hint.cls._field_defaults)
+        if (lost := stored.keys() - names) and names - stored.keys():
+            self.doubts.append(Problem(f"has the field {min(lost)!r} of {hint}, which may have been renamed; keep that field"))
+            stored = {name: stored[label] for name, label in zip(names, labels, strict=False) if label in lost} | stored
+        for position, name in enumerate(names):
+            before = self.conversion_count, len(self.incomplete)
+            try:
+                items[name] = self.read(*stored[name], hint.fields[name]) if name in stored else items[name]
+            except (Problem, KeyError):
+                raise OtherClass(f"is missing, or does not fit {hint}", name) from None
+            # Pins find a record by its position.
+            has_moved = name in labels and labels.index(name) != position
+            if has_moved and hint.fields[name].records and before != (self.conversion_count, len(self.incomplete)):
+                raise OtherClass(f"has moved within {hint}; keep the former order", name)
+        return hint.cls._make(items[name] for name in names)
 
     def other(self, data: Any, index: int, hint: Hint) -> Any:
         cls, shape = hint.cls, self.table[index]
@@ -280,11 +327,12 @@ class Reader:
             else:
                 self.field(entries, name, part, index, field, hint)
         self.is_checked, self.classes = outer
-        value = build(hint, data, entries, is_same and not record.has_unchecked_rules, self.is_loose)
+        self.has_validated |= record.has_unchecked_rules
+        value = build(hint, data, entries, is_same and (self.is_accepted or not record.has_unchecked_rules), self.is_loose)
         if record.is_model and unset:
             keys = list(stored)
             record.given_names(value).difference_update(record.name_of.get(keys[at], keys[at]) for at in unset)
-        if not entries.exact.keys() >= hints.keys():
+        if not entries.exact.keys() >= hints.keys() or entries.unknown and record.derived:
             self.incomplete[id(value)] = is_same
         return value
 

@@ -112,6 +112,28 @@ class Record:
                 fields[field.name] = Field(hint, field.default, factory if callable(factory) else None)
         return fields
 
+    @functools.cached_property
+    def derived(self) -> dict[str, str]:
+        """The properties, which code reads as it reads fields, with their qualified names."""
+        bases = [base for base in self.cls.__mro__ if base.__module__.partition(".")[0] not in ("pydantic", "sqlmodel")]
+        names = {name for base in bases for name, one in vars(base).items() if isinstance(one, property | functools.cached_property)}
+        return {name: self.qualified(name) for name in names - self.fields.keys() if name[0] != "_"}
+
+    @functools.cached_property
+    def may_derive_private(self) -> bool:
+        """Whether an instance that is made without validation may lack private state."""
+        if self.is_table or not getattr(self.cls, "__private_attributes__", None):
+            return False
+        validators = self.cls.__pydantic_decorators__.model_validators.values()
+        return self.cls.__pydantic_custom_init__ or any(one.info.mode != "before" for one in validators)
+
+    def qualified(self, name: str) -> str:
+        return f"{generic_origin(self.cls).__name__}.{name}"
+
+    def private(self, value: Any) -> dict[str, Any]:
+        """The mapping in which an instance keeps its state beside the fields. That of a dataclass has the fields, too."""
+        return getattr(value, "__pydantic_private__" if self.is_model else "__dict__", None) or {}
+
     def extras(self, value: Any) -> dict[str, Any]:
         return self.allows_extras and value.__pydantic_extra__ or {}
 

@@ -12,7 +12,7 @@ The shapes of one value form a table, and refer to each other by index. Each is 
 | key | the shape of a key that is no string; its JSON, unless that is the key's text |
 | class | its `lineage` |
 | record, root | its class, the shapes of its entries, the positions of the unset ones, and names that its class cannot know |
-| object | its class, and the shape of its data |
+| object | its class, the shape of its data, and its `labels_of` |
 
 A list of shapes has only one entry if all are equal.
 """
@@ -74,6 +74,13 @@ def spread(shapes: Sequence[int], count: int) -> Sequence[int]:
     return [shapes[0]] * count if len(shapes) == 1 else shapes
 
 
+def unboxed(value: Any) -> Any:
+    """The number or bool within a scalar of an array library, such as NumPy. Any other value stays."""
+    is_scalar = hasattr(type(value), "ndim") and value.ndim == 0 and hasattr(value, "item")
+    # The item of a time can be a bare count of nanoseconds.
+    return value.item() if is_scalar and getattr(getattr(value, "dtype", None), "kind", "i") in "biuf" else value
+
+
 def is_plain(value: Any) -> bool:
     """Whether a value consists of exactly JSON's types."""
     waiting, seen = [value], set()
@@ -95,6 +102,7 @@ class Problem(Exception):
 
     # Pydantic must not try the data instead, because it could take another member of a union.
     forbids_guess = False
+    remedy = "Name its exact class in the type hint, or leave that part out"
 
     def __init__(self, reason: str, *path: object) -> None:
         self.reason, self.path = reason, path
@@ -110,6 +118,12 @@ class Problem(Exception):
 
 class ValidatorBug(Problem):
     """A validator has raised something else than a refusal. The value may be right, so no signal is set aside for it."""
+
+
+class NotStored(Problem):
+    """An instance holds more than its stored fields, so no hint helps."""
+
+    remedy = "Copy what you need into the fields of a plain dataclass or model"
 
 
 class OtherClass(Problem):

@@ -14,8 +14,9 @@ from typing import Any
 
 from ..values import HAS_PYDANTIC, check_secret, jsonable, to_json
 from .hints import hint_of
+from .labels import labels_of
 from .records import MISSING, Record, lineage, record_of
-from .shapes import ATOMS, BINARY, ENCODINGS, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, Problem, Shape
+from .shapes import ATOMS, BINARY, ENCODINGS, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, Problem, Shape, unboxed
 
 _SCALAR_KINDS = {cls: kind for kind, (cls, _) in SCALARS.items()}
 _CONTAINER_KINDS = {cls: kind for kind, cls in (SEQUENCES | MAPPINGS).items()}
@@ -39,8 +40,8 @@ def _is_alias(key: object, name: object) -> bool:
 class Writer:
     """`given` is what the serializer of an enclosing model has made of a part. It stays, because it may hide something."""
 
-    def __init__(self, has_text_bytes: bool = True) -> None:
-        self.has_text_bytes = has_text_bytes
+    def __init__(self, has_text_bytes: bool = True, may_consume: bool = True) -> None:
+        self.has_text_bytes, self.may_consume = has_text_bytes, may_consume
         self.table: dict[Shape, int] = {("json",): PLAIN}
         self.classes: dict[int, type] = {}
         # The paths and kinds of what JSON has no form for. The SDKs of other languages read these.
@@ -80,17 +81,19 @@ class Writer:
             return self.mapping(kind, value, given) if kind in MAPPINGS else self.sequence(kind, value, given)
         if HAS_PYDANTIC and not isinstance(value, Enum) and (record := record_of(cls)):
             return self.record(record, value, given)
-        if isinstance(value, Iterator) and given is not MISSING:
+        if isinstance(value, Iterator) and (given is not MISSING or not self.may_consume):
             raise _Custom
         if isinstance(value, Iterator):
             return self.sequence("Iterator", list(value), given)
         data, shape = self.write(self.content(value, given), given)
-        return data, self.shape("object", self.named(cls), shape)
+        return data, self.shape("object", self.named(cls), shape, *labels_of(value))
 
     def content(self, value: Any, given: Any) -> Any:
         """What stands for an instance of another class."""
         if isinstance(value, Enum):
             return value.value
+        if type(number := unboxed(value)) in (bool, int, float):
+            return number
         bases: tuple[Any, ...] = (dict, list, tuple, set, frozenset, float)
         for base in bases:
             if isinstance(value, base):

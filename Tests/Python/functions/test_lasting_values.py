@@ -14,10 +14,11 @@ from typing import Annotated, Any
 import pydantic
 import pytest
 from pydantic import BaseModel, PrivateAttr, create_model
-from raftoral._errors import Unfit, Unstorable
+from raftoral._errors import Unfit, Unstorable, UsageError
 from raftoral._wire import rules as rules_module
 from raftoral._wire import values
 from raftoral._wire.rules import FORMAT_2, STRICT
+from sqlalchemy import orm
 
 from functions.generated_values import Color, Grade, History, portrait
 
@@ -188,3 +189,16 @@ def test_an_expired_value_stalls_rather_than_lose_what_its_validator_derives():
     expired.append(True)
     with pytest.raises(Unfit):
         replay()
+
+
+def test_the_advice_for_an_unreadable_dataclass_names_its_field():
+    class Base(orm.MappedAsDataclass, orm.DeclarativeBase): ...
+
+    class Account(Base):
+        __tablename__ = "accounts"
+        id: orm.Mapped[int] = orm.mapped_column(primary_key=True)
+
+    def load() -> list[Account]: ...
+
+    with pytest.raises(UsageError, match=r"Account.id has the type .*Mapped.*copy what you need"):
+        STRICT.result_hint(load)

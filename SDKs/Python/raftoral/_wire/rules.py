@@ -59,6 +59,10 @@ def _readable(source: Any, what: str) -> Hint:
     except NameError as error:
         raise UsageError(f"the type hint of {what} is needed at run time, but {error}: import it in its module") from None
     remedy = "use JSON's types, a dataclass or a model, and name its class" if values.HAS_PYDANTIC else "install pydantic"
+    for owner in hint.records if values.HAS_PYDANTIC else ():
+        for name, field in owner.fields.items():
+            if not owner.is_readable and not field.is_readable:
+                remedy = f"{owner}.{name} has the type {field}, so copy what you need into a class whose fields can be stored"
     raise UsageError(f"{what} cannot be stored and read as {hint}: {remedy}")
 
 

@@ -1,5 +1,6 @@
 """One run's history in memory, with a virtual clock. It gives workflow tasks to the Python SDK without a server or a socket."""
 
+import contextvars
 import json
 import sys
 from types import SimpleNamespace
@@ -38,6 +39,7 @@ class Decider:
 
     def __init__(self, app):
         self.function, self.channel = app._function, self
+        self.variables = contextvars.copy_context()
         self.sender = self.version = self.sticky_queue = {}
         limits = SimpleNamespace(pauses_steps=True, history_events=50_000, history_bytes=50 << 20)
         self.client = SimpleNamespace(settings=SimpleNamespace(codec=None), limits=limits)

@@ -16,6 +16,7 @@ from functions.memory_history import Decider, History, payloads
 from functions.sites import IS_LONG
 
 PROGRAM_COUNT = 40 * (50 if IS_LONG else 1)
+MOVE_COUNT = PROGRAM_COUNT // 8
 TASK_COUNT_MAX = 200
 MODELS = {
     "first": pydantic.create_model("Item", count=(int, 1)),
@@ -62,6 +63,13 @@ def edit(chance, program):
             lines[index], lines[index + 1] = lines[index + 1], lines[index]
             return Program(branches), lines[index : index + 2]
     return Program(branches, chance.choice(list(MODELS))), []
+
+
+def move_draw(chance, program):
+    """Returns two programs that have their only UUID at different points, and its line."""
+    drawn, (first, *others) = Line("moved", "uuid", None), ([one for one in lines if one.kind != "uuid"] for lines in program.branches)
+    first.append(Line("last", "step", None))
+    return *(Program([[*first[:index], drawn, *first[index:]], *others]) for index in chance.sample(range(len(first) + 1), 2)), [drawn]
 
 
 def release(program, is_strict):
@@ -179,16 +187,20 @@ def deploy(chance, history, seen, old, new, folder):
 @pytest.mark.parametrize("is_strict", [True, False], ids=["strict", "lenient"])
 def test_changed_code_sees_what_the_run_has_seen_or_stalls_until_a_rollback(is_strict, tmp_path):
     stalls = collections.Counter()
-    for seed in range(PROGRAM_COUNT):
+    for seed in range(PROGRAM_COUNT + MOVE_COUNT):
         chance = random.Random(f"{seed} {is_strict}")
         sizes = chance.choice([[4], [6], [3, 3]])
         program = Program([[new_line(chance, f"{branch}.{index}") for index in range(size)] for branch, size in enumerate(sizes)])
         changed, touched = edit(chance, program)
+        if seed >= PROGRAM_COUNT:
+            program, changed, touched = move_draw(chance, program)
         has_twin = any(one != other and one.kind == other.kind != "step" for one in touched for other in program.lines)
         # Only a strict app refuses the changes that are right in some programs.
         if not is_strict and (has_twin or changed.model == "renamed field"):
             continue
         is_harmless = changed.model in ("first", "optional field") and not has_twin and [one.kind for one in touched] in ([], ["uuid"], ["random"])
+        is_harmless &= seed < PROGRAM_COUNT
+        is_harmless |= not is_strict and any(one.kind in ("uuid", "random") for one in touched)
         running, old, new = (release(one, is_strict) for one in (program, program, changed))
         history = History("work", "changes")
         with Decider(running) as decider:

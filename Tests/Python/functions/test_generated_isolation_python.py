@@ -22,10 +22,18 @@ PROGRAM_COUNT = 12
 BLOCKS = ["tenant", "generator", "gather", "anyio group", "anyio scope", "lock", "anyio saga"]
 MISDEEDS = ["exits", "raises", "shares", "threads", "lingers", "litters", "groups"]
 tenant = contextvars.ContextVar("tenant", default="nobody")
+settings = contextvars.ContextVar("settings")
+
+
+def library_settings():
+    """Many libraries set their variable at its first use."""
+    if settings.get(None) is None:
+        settings.set({})
+    return settings.get()
 
 
 def generate(chance, depth, numbers):
-    kind = chance.choice(BLOCKS if depth else ["step", "batch"])
+    kind = chance.choice(BLOCKS if depth else ["step", "batch", "unfit"])
     return [kind, f"{kind} {next(numbers)}", [generate(chance, chance.randrange(depth), numbers) for _ in range(2 * bool(depth))]]
 
 
@@ -33,7 +41,7 @@ def expected(node, who):
     """The effects in any order, each with its tenant."""
     kind, name, parts = node
     inner = [effect for part in parts for effect in expected(part, name if kind == "tenant" else who)]
-    return inner + [(name, who)] * {"step": 1, "batch": 2, "generator": 1, "anyio saga": 1, "anyio scope": 3}.get(kind, 0)
+    return inner + [(name, who)] * {"step": 1, "unfit": 1, "batch": 2, "generator": 1, "anyio saga": 1, "anyio scope": 3}.get(kind, 0)
 
 
 def make_app(ledgers):
@@ -41,12 +49,15 @@ def make_app(ledgers):
 
     async def act(names):
         for name in names:
-            ledgers[raftoral.attempt().workflow_id].append((name, tenant.get()))
+            ledgers[raftoral.attempt().workflow_id].append((name, tenant.get() if library_settings() else "has lost its settings"))
             await asyncio.sleep(0)
 
     async def act_as(name, number):
         await act([name])
         return number
+
+    async def guess() -> int:
+        return "many"
 
     async def pages(ctx, name):
         try:
@@ -73,8 +84,14 @@ def make_app(ledgers):
                 case "step":
                     await ctx.step(act, [name])
                 case "batch":
+                    library_settings()
                     stack.callback((batch := [name, name]).clear)
                     await ctx.step(act, batch)
+                case "unfit":
+                    try:
+                        await ctx.step(guess)
+                    except ValueError:
+                        await ctx.step(act, [name])
                 case "tenant":
                     stack.callback(tenant.reset, tenant.set(name))
                 case "generator":
@@ -149,6 +166,7 @@ def make_app(ledgers):
 
 async def check(address, programs, cache, misdeeds, caplog):
     ledgers, accidents = collections.defaultdict(list), []
+    library_settings()["currency"] = "EUR"
     app, behaves, misbehaves = make_app(ledgers)
     asyncio.get_running_loop().set_exception_handler(lambda _, context: accidents.append(context))
 

@@ -7,6 +7,7 @@ from typing import Any, ParamSpec, TypeVar, Unpack, overload
 from .._wire import schema as pb
 from .._wire.messages import command, duration
 from .._wire.rules import digest, has_notes
+from . import results
 from .definitions import Definition
 from .loop import Future, current_task
 from .operations import Activity, Child, Step, StepOptions, now
@@ -69,7 +70,7 @@ class Calls:
             compensation.undone = step
         if run.host.observer:
             run.host.observer(run, operation_id, (args, kwargs))
-        return step.read(await step)
+        return results.read(run, operation_id, await step, hint)
 
     async def activity(self, name: str, /, *args: object) -> Any:
         """Runs an activity of a Temporal worker. It needs the option `queue`, and returns JSON's types."""

@@ -16,6 +16,7 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.messages import Duration, command, seconds
 from .._wire.rules import digest
+from . import results
 from .calls import Calls, begin_child
 from .definitions import TypedDefinition
 from .internals import calling_line, running_loop
@@ -144,7 +145,7 @@ class Context(Calls):
             run.convert(function._hint_for, run.rules)
         result = await (child := begin_child(run, function, args, kwargs, True))
         hint = function._hint_for(run.rules)
-        return cast(R, run.convert(run.rules.unpack, result, hint, f"the result of {function.name}", run, child.id))
+        return cast(R, results.read(run, child.id, result, hint, function.name, function._is_remote))
 
     async def start_child(self, function: TypedDefinition[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> str:
         """Starts a run that outlives this one, and returns its id."""

@@ -1,5 +1,6 @@
 """What a run needs of the layers above it: of its function, its app and its worker."""
 
+import contextvars
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, ParamSpec, Protocol, TypeVar
 
@@ -46,6 +47,8 @@ class TypedDefinition(Definition, Protocol[P, R_co]):
 
 class Host(Protocol):
     lease: float
+    # Those that its functions inherit.
+    variables: contextvars.Context
     # Hears the run, the id and the arguments of each step and child, also in a replay.
     observer: Callable[[Any, str, object], None] | None
 

@@ -96,6 +96,7 @@ def _signaled(run: Run, event: pb.WorkflowExecutionSignaledEventAttributes, even
 def _cancel_requested(run: Run, _: pb.WorkflowExecutionCancelRequestedEventAttributes, __: int) -> None:
     if not run.is_cancel_requested:
         run.is_cancel_requested = True
+        run.lost_wakeups = None
         run.call_soon(run.main.cancel)
         run.call_soon(run.updates.cancel)
 

@@ -3,20 +3,23 @@
 A live run takes the same path as a replay, so races have the same winner.
 """
 
+import contextlib
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from .._wire import schema as pb
 from .._wire import values
 from .._wire.rules import FORMAT_2, PIN_MARKER, STRICT
-from .events import HANDLERS, mismatch
+from .draws import Moved
+from .events import HANDLERS, WAKE_SIGNAL, mismatch
 from .formats import rules_of
 from .operations import Timer
 from .run import Run
 from .signals import UNFIT_MARKER
 from .state import changed, marker
 from .waits import WAIT_MARKER
+from .wakeups import Wakeup
 
 # Records what a workflow task has done without a command.
 _SEEN_MARKER = "raftoral/seen"
@@ -24,6 +27,7 @@ _SCHEDULED = pb.EVENT_TYPE_WORKFLOW_TASK_SCHEDULED
 _STARTED = pb.EVENT_TYPE_WORKFLOW_TASK_STARTED
 _COMPLETED = pb.EVENT_TYPE_WORKFLOW_TASK_COMPLETED
 _ACCEPTED = pb.EVENT_TYPE_WORKFLOW_EXECUTION_UPDATE_ACCEPTED
+_SIGNALED = pb.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED
 _OPERATIONS = {
     pb.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED,
     pb.EVENT_TYPE_TIMER_STARTED,
@@ -40,8 +44,22 @@ OWN_ENDS = {
 _TIMER_SECONDS_MAX = 50 * 365 * 86_400
 
 
-def feed(run: Run, events: Sequence[pb.HistoryEvent]) -> None:
-    """Skips the events that the run has read already. Raises the error for which the run stalls."""
+def feed(run: Run, events: Sequence[pb.HistoryEvent], renew: Callable[[], Run]) -> None:
+    """Skips the events that the run has read already. Raises the error for which the run stalls.
+
+    Only the end of a replay tells a moved draw from an added one. Then `renew` replaces the run, for a second replay.
+    """
+    try:
+        return _feed(run, events)
+    except Moved as moved:
+        records = moved.records
+    run.evict()
+    run = renew()
+    run.draws.moved = records
+    _feed(run, events)
+
+
+def _feed(run: Run, events: Sequence[pb.HistoryEvent]) -> None:
     if run.mistake:
         raise run.mistake
     kinds = [event.event_type for event in events]
@@ -59,12 +77,16 @@ def feed(run: Run, events: Sequence[pb.HistoryEvent]) -> None:
             if known := HANDLERS.get(kind):
                 run.is_replaying = index < decided_count or kind == _ACCEPTED
                 run.woken_by, run.last_action = event_id, ""
+                if run.lost_wakeups:
+                    run.lost_wakeups.before(run, event_id)
                 known[1](run, getattr(events[index], known[0]), event_id)
                 if run.ready:
                     # A live update runs before its event exists.
                     if kind != _ACCEPTED:
                         run.event = events[index]
                     run.settle()
+                    if run.lost_wakeups:
+                        run.lost_wakeups.after(run, is_rival=kind in (pb.EVENT_TYPE_TIMER_FIRED, _SIGNALED))
                 if audit:
                     audit.follow(kind, events[index])
     finally:
@@ -98,6 +120,11 @@ def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -
     run.rules = rules_of(events[kinds.index(_COMPLETED)].workflow_task_completed_event_attributes.sdk_metadata.lang_used_flags)
     audit = _Audit(run)
     for event, kind in zip(events, kinds, strict=True):
+        if kind == _SIGNALED and (signal := event.workflow_execution_signaled_event_attributes).signal_name == WAKE_SIGNAL:
+            # Any client can send a signal of this name.
+            with contextlib.suppress(TypeError, ValueError):
+                event_id, names = values.unpack(signal.input)
+                run.recall(Wakeup(int(event_id), list(map(str, names))))
         if kind != pb.EVENT_TYPE_MARKER_RECORDED:
             continue
         attributes = event.marker_recorded_event_attributes
@@ -115,6 +142,7 @@ def _look_ahead(run: Run, events: Sequence[pb.HistoryEvent], kinds: list[int]) -
             run.pins[values.unpack(details["key"])] = details["value"].payloads[0]
         elif name == WAIT_MARKER and event.HasField("user_metadata"):
             run.shown_wait = values.take(event.user_metadata.summary)
+    run.draws.records = run.draws.moved or run.draws.records
     return audit if run.rules.format > 1 else None
 
 

@@ -28,6 +28,7 @@ def check() -> None:
     """Raises `UsageError` on a Python that lacks one of the parts."""
     try:
         operator.attrgetter(*_SELF_CANCELLERS, "futures._set_result_unless_cancelled", "Lock._loop")(asyncio)
+        operator.attrgetter("Task._fut_waiter", "tasks._GatheringFuture")(asyncio)
         operator.attrgetter("_errors")(asyncio.TaskGroup())
         operator.attrgetter("f_code.co_qualname")(frame_at())
     except AttributeError as error:
@@ -99,6 +100,15 @@ def waiting_frames(task: asyncio.Task[Any]) -> Iterator[FrameType]:
     while frame := getattr(waiting, "cr_frame", None):
         yield frame
         waiting = waiting.cr_await
+
+
+def awaited_future(task: Any) -> asyncio.Future[Any] | None:
+    future: asyncio.Future[Any] | None = task._fut_waiter
+    return future
+
+
+def is_gathering(future: asyncio.Future[Any]) -> bool:
+    return type(future).__name__ == "_GatheringFuture"
 
 
 def leaves_failed_group(task: asyncio.Task[Any]) -> bool:

@@ -2,7 +2,6 @@
 
 import contextvars
 import dataclasses
-import decimal
 import functools
 import inspect
 import os
@@ -16,8 +15,8 @@ from .._wire import schema as pb
 from .._wire import values
 from .._wire.messages import command, duration
 from .ids import well_formed
-from .loop import scopes
 from .state import Operation, RunState, shortened
+from .variables import of_attempt
 
 Call = tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]
 # The application may seed the shared generator.
@@ -112,13 +111,7 @@ class Step(Activity):
         return not (is_async_def or inspect.iscoroutinefunction(body))
 
     def context_over(self, base: contextvars.Context) -> contextvars.Context:
-        """The context of one attempt: the function's variables, and those of `base` that the function has not set."""
-        context = base.copy()
-        for variable, value in self.variables.items():
-            if variable is not scopes:
-                # Python sets this one by itself, and code changes it in place. No replay would repeat a step's change.
-                context.run(variable.set, value.copy() if isinstance(value, decimal.Context) else value)
-        return context
+        return of_attempt(self.run.rules, base, self.variables)
 
     def prepare(self, task: pb.PollActivityTaskQueueResponse) -> "Step":
         """Gives `ctx.now` the clock of the server, which timers follow, and which tests can skip."""

@@ -16,7 +16,7 @@ from .._wire.failures import failure_of
 from .._wire.messages import command
 from .._wire.names import FORMAT_HEADER
 from .._wire.rules import has_notes
-from . import internals
+from . import internals, results
 from .definitions import Host
 from .draws import Draws
 from .generators import Generators
@@ -26,6 +26,8 @@ from .operations import Timer
 from .signals import Signal, Signals
 from .state import RunState
 from .updates import Updates
+from .variables import of_function
+from .wakeups import LostWakeups, Wakeup, describe
 
 
 class ContinueAsNew(BaseException):
@@ -48,8 +50,9 @@ class Run(RunState):
     # A worker has reported a wake-up from outside, and no event has woken the code since then.
     was_woken_from_outside = False
     wakeup_count = 0
+    lost_wakeups: LostWakeups | None = None
     result_hint: Any = Any
-    report_wakeup: Callable[["Run"], object] | None = None
+    report_wakeup: Callable[["Run", Wakeup], object] | None = None
 
     def __init__(self, host: Host, workflow_id: str) -> None:
         super().__init__(host, workflow_id)
@@ -79,7 +82,7 @@ class Run(RunState):
                 carried = pb.Payloads.FromString(fields[SIGNALS_HEADER].data).payloads
                 for number, (name, payload) in enumerate(zip(json.loads(carried[0].data), carried[1:], strict=True), 1):
                     self.signals.add(name, Signal(-number, pb.Payloads(payloads=[payload])))
-        function, variables = self.function, contextvars.Context()
+        function, variables = self.function, of_function(self.rules, self.host.variables)
         try:
             self.result_hint = function._hint_for(self.rules)
         except UsageError:
@@ -114,7 +117,11 @@ class Run(RunState):
         if not (self.mistake or self.is_evicted):
             super().refuse_wakeup()
             if self.report_wakeup:
-                self.report_wakeup(self)
+                self.report_wakeup(self, describe(self, self.read_id))
+
+    def recall(self, wakeup: Wakeup) -> None:
+        self.lost_wakeups = self.lost_wakeups or LostWakeups()
+        self.lost_wakeups.ahead.append(wakeup)
 
     def header_for(self, name: str, needs_format_2: bool) -> pb.Header:
         """For a child or the next run. If a reset or a restore starts that again under this name, it has the same keys."""
@@ -174,7 +181,8 @@ class Run(RunState):
             closing = pb.Command()
             closing.command_type = pb.COMMAND_TYPE_COMPLETE_WORKFLOW_EXECUTION
             result = closing.complete_workflow_execution_command_attributes.result
-            self.rules.put(self.main.result(), result.payloads.add(), self.result_hint, f"the result of {self.function.name}")
+            what = f"the result of {self.function.name}"
+            results.put(self.rules, self.main.result(), result.payloads.add(), self.result_hint, what)
             self.host.check_payload(result, "the result")
         except asyncio.CancelledError as error:
             if not self.is_cancel_requested:

@@ -1,6 +1,7 @@
 """Replays the runs of an export."""
 
 import asyncio
+import contextvars
 import json
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -28,6 +29,7 @@ class _Host:
 
     def __init__(self, app: App) -> None:
         self.app = app
+        self.variables = contextvars.copy_context()
 
     def function(self, name: str) -> Function[..., Any]:
         return self.app._function(name)
@@ -36,14 +38,21 @@ class _Host:
         """The limits of the namespace are not known."""
 
 
-def _check(app: App, history: pb.History, codec: Codec | None) -> None:
+def _check(host: _Host, history: pb.History, codec: Codec | None) -> None:
     if codec:
         asyncio.run(convert(history, codec.decode))
     events = list(history.events)
-    run = Run(_Host(app), events[0].workflow_execution_started_event_attributes.workflow_id)
-    run.is_copy = True
+    run: Run
+
+    def renew() -> Run:
+        nonlocal run
+        run = Run(host, events[0].workflow_execution_started_event_attributes.workflow_id)
+        run.is_copy = True
+        return run
+
+    run = renew()
     try:
-        feed(run, events)
+        feed(run, events, renew)
         if not run.closing_command():
             if events[-1].event_type in OWN_ENDS:
                 raise mismatch(run, len(events), "the end")
@@ -67,7 +76,7 @@ def replay_file(app: App, path: Path, codec: Codec | None) -> int:
             except (ValueError, AttributeError, json_format.ParseError) as error:
                 raise UsageError(f"{path}, line {number}: {error}. Give a file of 'raftoral export --format lines'") from None
             if history.events and history.events[0].workflow_execution_started_event_attributes.task_queue.name == app.queue:
-                thread.submit(_check, app, history, codec).result()
+                thread.submit(_check, _Host(app), history, codec).result()
                 count += 1
     if not count:
         raise UsageError(f"{path} has no run of the queue '{app.queue}'")

@@ -6,6 +6,7 @@ from typing import Any
 
 from .._client.client import Client
 from .._errors import CallError, UsageError
+from .._replay import results
 from .._replay.events import PAUSE_SOURCE
 from .._replay.operations import Step
 from .._wire import schema as pb
@@ -80,7 +81,8 @@ async def of_result(client: Client, step: Step, result: object) -> Report:
     packed, run = report.result, step.run
     try:
         # Nobody reads the result of a compensation.
-        run.rules.put(None if step.compensation else result, packed.payloads.add(), step.hint, f"the result of {step.name}")
+        result = None if step.compensation else result
+        results.put(run.rules, result, packed.payloads.add(), step.hint, f"the result of {step.name}")
         if client.settings.codec:
             await _encode(client, report)
             packed = report.result

@@ -13,7 +13,9 @@ from .._replay.history import feed
 from .._replay.operations import Step
 from .._replay.room import Room
 from .._replay.run import Run
+from .._replay.wakeups import Wakeup
 from .._wire import schema as pb
+from .._wire import values
 from .._wire.messages import duration
 from .cache import Cache, Entry
 from .owners import RunWorker
@@ -21,6 +23,8 @@ from .workflow_task import Completion, WorkflowTask, query_result
 
 # The wake-ups from outside that a run's history records. Each causes a replay, which may cause the next one.
 WAKEUP_COUNT_MAX = 3
+# The runs whose last wake-up a worker remembers, because its signal may be late or refused.
+_WOKEN_COUNT_MAX = 1_000
 # Workflow tasks that a worker has at a time.
 TASK_COUNT_MAX = 500
 # A caller in this process asks the cluster for a result once its run has been quiet for this long.
@@ -35,6 +39,7 @@ class Runs:
         internals.check()
         self.worker, self.cache = worker, Cache(cached_count)
         self.tasks: dict[str, WorkflowTask] = {}
+        self.wakeups: dict[str, Wakeup] = {}
         self.rooms: weakref.WeakValueDictionary[str, Room] = weakref.WeakValueDictionary()
         # Those who wait for the next replay of a run, while one is under way.
         self.replays: dict[tuple[str, str], list[Replayed]] = {}
@@ -55,10 +60,12 @@ class Runs:
         # Our own server also counts the results of other copies and workers.
         if not self.worker.client.limits.pauses_steps:
             run.room = self.rooms.setdefault(run_id, run.room)
-        run.report_wakeup = lambda woken: self.worker.loop.call_soon_threadsafe(self.report_wakeup, run_id, woken)
+        run.report_wakeup = lambda *woken: self.worker.loop.call_soon_threadsafe(self.report_wakeup, run_id, *woken)
+        if wakeup := self.wakeups.get(run_id):
+            run.recall(wakeup)
         return run
 
-    def report_wakeup(self, run_id: str, run: Run) -> None:
+    def report_wakeup(self, run_id: str, run: Run, wakeup: Wakeup) -> None:
         """Only a workflow task can fail, so a signal asks for one."""
 
         def signalled(_: object, error: BaseException | None) -> None:
@@ -68,12 +75,15 @@ class Runs:
                     run.workflow_id, error,
                 )  # fmt: skip
 
+        self.wakeups[run_id] = wakeup
+        if len(self.wakeups) > _WOKEN_COUNT_MAX:
+            del self.wakeups[next(iter(self.wakeups))]
         assert run.mistake
         self.worker.report(run.workflow_id, run.mistake)
         if run.rules.format > 1 and run.wakeup_count < WAKEUP_COUNT_MAX:
             request = pb.SignalWorkflowExecutionRequest(
                 workflow_execution={"workflow_id": run.workflow_id, "run_id": run_id}, signal_name=WAKE_SIGNAL,
-                identity=self.worker.client.identity, request_id=str(uuid.uuid4()),
+                identity=self.worker.client.identity, request_id=str(uuid.uuid4()), input=values.pack(wakeup),
             )  # fmt: skip
             self.after(self.worker.client.call(pb.SignalWorkflowExecution, request), signalled)
 
@@ -140,11 +150,18 @@ class Runs:
 
     def begin_replay(self, workflow_id: str, run_id: str, callers: list[Replayed]) -> None:
         def loaded(events: list[pb.HistoryEvent], error: BaseException | None) -> None:
-            copy = Run(self.worker, workflow_id)
-            copy.is_copy = True
+            copy: Run
+
+            def renew() -> Run:
+                nonlocal copy
+                copy = Run(self.worker, workflow_id)
+                copy.is_copy = True
+                return copy
+
+            copy = renew()
             try:
                 if not error:
-                    feed(copy, events)
+                    feed(copy, events, renew)
                     copy.room.learn(sum(event.ByteSize() for event in events), is_exact=True)
             except KeyboardInterrupt:
                 raise

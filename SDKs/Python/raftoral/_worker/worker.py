@@ -13,6 +13,7 @@ from .._client.schedules import declare_schedule
 from .._errors import UsageError, log
 from .._replay.definitions import Definition
 from .._replay.run import Run
+from .._replay.variables import snapshot
 from .._wire import schema as pb
 from .._wire.messages import Duration, seconds
 from .._wire.settings import ConnectOptions
@@ -64,6 +65,7 @@ class Worker:
         self.schedules = app._schedules if is_deployed else {}
         self.app, self.client, self.channel, self.loop = app, client, client.channel, client.channel.loop
         self.lease, self.grace = app._lease, seconds(options.get("grace", 20))
+        self.variables = snapshot(self.channel.context)
         instance = uuid.uuid4()
         self.key, self.is_stopping = f"{instance}{_FORMAT_SUFFIX}", False
         if isinstance(extra := options.get("queues", ()), str) or options.get("slots", 1) < 1:

@@ -89,7 +89,8 @@ class WorkflowTask:
             if len(events) != task.started_event_id - first_id + 1 or events[-1].event_id != task.started_event_id:
                 raise RuntimeError("the history has a gap, as it can after a restore; the next attempt reads it again")
             self.entry.byte_count = events[-1].workflow_task_started_event_attributes.history_size_bytes
-            feed(run, events)
+            feed(run, events, self.renew)
+            run = self.entry.run
             run.room.learn(
                 self.entry.byte_count, is_exact=not run.recorded or not any(one.is_work for one in run.recorded.values())
             )
@@ -102,6 +103,10 @@ class WorkflowTask:
             self.runs.after(self.prepare(completion), self.send)
         else:
             self.send(completion, None)
+
+    def renew(self) -> Run:
+        self.entry.run = self.runs.new_run(self.task.workflow_execution)
+        return self.entry.run
 
     def completion(self, run: Run) -> Completion:
         task, completion = self.task, Completion()

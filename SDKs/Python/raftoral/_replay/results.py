@@ -1,0 +1,67 @@
+"""Results of steps and children that do not fit their type hints.
+
+If the hint has changed, the run stalls: code that caught the error would take work that has succeeded for failed. A run that is
+not strict does get the error of a result that has never fitted. A pin records that, so each replay gets it, too.
+"""
+
+import json
+from typing import Any
+
+from .._errors import Unfit, UsageError
+from .._wire import schema as pb
+from .._wire import values
+from .._wire.rules import FORMAT_2, Rules
+from .state import RunState
+
+
+def put(rules: Rules, value: object, payload: pb.Payload, hint: Any, what: str) -> None:
+    """Notes if the result does not fit the hint of the code that has made it."""
+    rules.put(value, payload, hint, what)
+    # The writer has already read a value that is exact or needs no notes.
+    if rules is FORMAT_2 and (noted := payload.metadata.get(values.NOTES_KEY)) and b'"hint":"exact"' not in noted:
+        try:
+            rules.take(payload, hint, what, is_own=True)
+        except UsageError:
+            payload.metadata[values.NOTES_KEY] = values.to_json(json.loads(noted) | {"unfit": True})
+
+
+def _never_fitted(result: pb.Payloads) -> bool:
+    return b'"unfit":true' in result.payloads[0].metadata.get(values.NOTES_KEY, b"")
+
+
+def _catchable(error: Exception, result: pb.Payloads, hint: Any) -> Exception | None:
+    """Code expects the validator's own error, such as pydantic's `ValidationError`."""
+    try:
+        values.unpack(result, hint)
+    except UsageError:
+        return None
+    except Exception as original:  # noqa: BLE001
+        vars(original).update(vars(error))
+        return original
+    return error if isinstance(error, Unfit) else None
+
+
+def read(run: RunState, operation_id: str, result: pb.Payloads, hint: Any, child: str = "", is_remote: bool = False) -> Any:
+    """`child` is the name of a child's function. A remote one does not know the hint, so its first reader judges it."""
+    pinned = run.pinned(key := f"unfit {operation_id}")
+    try:
+        if child:
+            value = run.rules.unpack(result, hint, f"the result of {child}", run, operation_id)
+        else:
+            value = run.rules.step_result(operation_id, result, hint, run)
+        if pinned is None:
+            return value
+    except Exception as error:
+        if run.rules.format == 1:
+            raise
+        is_new = not (run.rules.is_strict or run.is_replaying) and (is_remote or _never_fitted(result))
+        if pinned is None and not is_new or (caught := _catchable(error, result, hint)) is None:
+            run.stall(error)
+        if pinned is None:
+            run.pin(key, pinned := values.pack(type(caught).__name__).payloads[0])
+        if values.take(pinned) == type(caught).__name__:
+            raise caught from None
+    run.refuse(
+        f"the run has got a {values.take(pinned)} for the result of {operation_id}, which its type hint no longer raises: "
+        "restore the former hint, or guard the change with ctx.patched"
+    )

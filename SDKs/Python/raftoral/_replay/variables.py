@@ -1,0 +1,40 @@
+"""The context variables with which functions and attempts begin.
+
+A function inherits those of its worker. Otherwise a library that sets its variable at the first use would do so in the function,
+and that default would hide the program's choice from the steps.
+
+The settings of arithmetic decide amounts, so only a strict run passes them on. Code changes them in place, so each gets a copy.
+"""
+
+from contextvars import Context
+
+from .._wire.rules import Rules
+from .loop import scopes
+
+_ARITHMETIC_TYPES = {("decimal", "Context"), ("gmpy2", "context")}
+
+
+def _is_arithmetic(value: object) -> bool:
+    return (type(value).__module__, type(value).__name__) in _ARITHMETIC_TYPES
+
+
+def _overlay(target: Context, source: Context, has_arithmetic: bool) -> Context:
+    for variable, value in source.items():
+        if _is_arithmetic(value):
+            if has_arithmetic:
+                target.run(variable.set, value.copy())
+        elif variable is not scopes:
+            target.run(variable.set, value)
+    return target
+
+
+def snapshot(source: Context) -> Context:
+    return _overlay(Context(), source, has_arithmetic=True)
+
+
+def of_function(rules: Rules, served: Context) -> Context:
+    return Context() if rules.format == 1 else _overlay(Context(), served, rules.is_strict)
+
+
+def of_attempt(rules: Rules, served: Context, function: Context) -> Context:
+    return served.copy() if rules.format == 1 else _overlay(snapshot(served), function, rules.is_strict)

@@ -12,6 +12,17 @@ function schemaOf(defaults) {
   return { "~standard": { validate: (rows) => ({ value: rows.map(read).map(Object.freeze) }) } };
 }
 
+// It comes first, because the process has one budget for such lines.
+test("a loss is logged once, and the log is bounded", () => {
+  const lines = [];
+  const lose = (key) => FORMAT_2.pack([{ [key]: new Date(NaN) }], "it", { warn: (line) => lines.push(line) });
+  for (const key of ["due", "due"]) lose(key);
+  assert.equal(lines.length, 1);
+  assert.match(lines[0], /value.due is an invalid Date/);
+  for (let index = 0; index < LOGGED_LOSS_COUNT_MAX; index++) lose(`due${index}`);
+  assert.equal(lines.length, LOGGED_LOSS_COUNT_MAX);
+});
+
 for (const rules of [FORMAT_2, STRICT]) {
   test(`a replay sees the defaults that the run saw, or stalls (strict: ${rules.isStrict})`, async () => {
     const markers = new Map();
@@ -27,7 +38,9 @@ for (const rules of [FORMAT_2, STRICT]) {
     assert.deepEqual((await read({ ...fields, added: () => 2 }))[1], { ...seen[1], added: 2 });
     assert.equal((await read({ ...drawn, count: () => 2 }))[1].count, rules.isStrict ? 1 : 2);
     await assert.rejects(read({ ...fields, added: randomUUID }), /value\[0\].added is new/);
-    await assert.rejects(read({ ...drawn, quantity: () => 1 }), /value\[0\].count is now dropped/);
+    const replaced = read({ ...drawn, priority: () => 1 });
+    if (rules.isStrict) await assert.rejects(replaced, /value\[0\].count is now dropped/);
+    else assert.deepEqual((await replaced)[0], { id: seen[0].id, at: seen[0].at, priority: 1 });
   });
 }
 
@@ -57,16 +70,6 @@ test("notes that do not fit their data are refused", () => {
     packed.payloads[0].metadata["raftoral-notes"] = Buffer.from(notes);
     assert.throws(() => STRICT.unpack(packed), /malformed/);
   }
-});
-
-test("a loss is logged once, and the log is bounded", () => {
-  const lines = [];
-  const lose = (key) => FORMAT_2.pack([{ [key]: new Date(NaN) }], "it", { warn: (line) => lines.push(line) });
-  for (const key of ["due", "due"]) lose(key);
-  assert.equal(lines.length, 1);
-  assert.match(lines[0], /value.due is an invalid Date/);
-  for (let index = 0; index < LOGGED_LOSS_COUNT_MAX; index++) lose(`due${index}`);
-  assert.equal(lines.length, LOGGED_LOSS_COUNT_MAX);
 });
 
 test("the errors of a second copy of the package are the same", () => {

@@ -145,7 +145,7 @@ export class Pinning {
     const added = all.filter((name) => !absent.includes(name));
     // The schema has moved the value to its new name.
     if (added.some((name) => isDeepStrictEqual(output[name], input[key]))) return;
-    const isRenamed = added.some((name) => output[name] === null || typeof output[name] === typeof input[key]);
-    this.report(`${pathText([...path.slice(1), key])} is now dropped; keep that field, or move it to its new name`, isRenamed);
+    // A rename looks like one removed and one added field, which may be right.
+    this.report(`${pathText([...path.slice(1), key])} is now dropped; keep that field, or move it to its new name`, false);
   }
 }

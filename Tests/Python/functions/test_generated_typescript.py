@@ -25,5 +25,5 @@ def test_the_single_rules_hold(program, processes, address, tmp_path, monkeypatc
     monkeypatch.setenv("RAFTORAL_ADDRESS", address)
     unpack(next(RELEASES.glob("*/raftoral-0.5.0*.tgz")), tmp_path / "released")
     monkeypatch.setenv("RELEASED", str(tmp_path / "released/package"))
-    for name in "replay.test.js", "upgrade.test.js":
+    for name in "keys.test.js", "replay.test.js", "upgrade.test.js":
         assert "# fail 0" in output(tmp_path, *node_command(), "--test-reporter=tap", FOLDER / name)

@@ -34,6 +34,40 @@ export interface Moment {
   /** The moment after a race or a saga stands for all those within it. */
   last: number;
   cause?: Moment;
+  /** What else it has waited for, if it is the part of its cause that follows `Promise.all` or a relative. */
+  joined?: Point[];
+}
+
+/** A place within a moment. */
+export interface Point {
+  moment: Moment;
+  stepCount: number;
+}
+
+/** The last step of a name. */
+interface Use extends Point {
+  count: number;
+  hasKey: boolean;
+  /** Whether it or a former one owes its key to a join. */
+  needsJoin: boolean;
+}
+
+function followsByCauses(moment: Moment, former: Use): boolean {
+  // Numbers do not tell the code after a join from the other branches of its moment.
+  if (former.needsJoin && former.moment.joined) return false;
+  let cause: Moment | undefined = moment;
+  while (cause && cause.first > former.moment.last) cause = cause.cause;
+  return cause !== undefined && cause.last >= former.moment.last;
+}
+
+function followsByJoins(moment: Moment, former: Use): boolean {
+  const found = new Set([moment]);
+  for (const one of found) {
+    if (one === former.moment) return true;
+    if (one.cause && one.cause.last >= former.moment.last) found.add(one.cause);
+    for (const point of one.joined ?? []) if (point.stepCount >= former.stepCount) found.add(point.moment);
+  }
+  return false;
 }
 
 export interface StepID {
@@ -43,17 +77,16 @@ export interface StepID {
 
 export class StepIDs {
   count = 0;
-  private readonly uses = new Map<string, { count: number; moment: number; hasKey: boolean }>();
+  private readonly uses = new Map<string, Use>();
 
   /** A repeated name keeps its key if its former use has led to this one. */
   next(name: string, moment: Moment): StepID {
     const former = this.uses.get(name);
-    let cause: Moment | undefined = moment;
-    while (former && cause && cause.first > former.moment) cause = cause.cause;
-    const hasKey = !former || (former.hasKey && cause !== undefined && cause.last >= former.moment);
+    const isDirect = !former || followsByCauses(moment, former);
+    const hasKey = !former || (former.hasKey && (isDirect || followsByJoins(moment, former)));
     const count = (former?.count ?? 0) + 1;
     this.count++;
-    this.uses.set(name, { count, moment: moment.last, hasKey });
+    this.uses.set(name, { count, moment, stepCount: this.count, hasKey, needsJoin: former?.needsJoin || !isDirect });
     return { id: storable(name, `#${count}`), hasKey };
   }
 }

@@ -1,5 +1,6 @@
 // Functions use native promises. They execute one at a time in a macrotask of their own, so whatever happens then is their doing.
 
+import { watchJoins } from "./joins";
 import { absorbRejections, blocked, releaseRejections, watchTicks } from "./runtime";
 import { Variables } from "./variables";
 
@@ -21,7 +22,7 @@ export function isIsolated(): boolean {
 async function open(): Promise<void> {
   isOpen = true;
   absorbRejections();
-  const unwatch = watchTicks();
+  const watches = [watchTicks(), watchJoins()];
   for (const job of waiting.splice(0)) {
     try {
       const value = await job.variables.enter(job.work);
@@ -32,7 +33,7 @@ async function open(): Promise<void> {
       await blocked();
     }
   }
-  unwatch();
+  for (const unwatch of watches) unwatch();
 }
 
 function close(): void {

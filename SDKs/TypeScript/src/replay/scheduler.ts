@@ -46,7 +46,7 @@ export abstract class Scheduler {
 
   /** Says that the code continues after all that it has begun since `start`. */
   join(start: Moment): void {
-    this.moment = { first: start.first, last: this.moment.last, cause: start.cause };
+    this.moment = { first: start.first, last: this.moment.last, cause: start };
   }
 
   whenBlocked(act: () => void): void {

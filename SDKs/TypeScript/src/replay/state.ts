@@ -10,6 +10,7 @@ import { pack, sizeOf } from "../wire/values";
 import type { Host } from "./host";
 import { type StepID, StepIDs } from "./ids";
 import { isIsolated } from "./isolation";
+import { followJoins } from "./joins";
 import { marker } from "./markers";
 import type { Branch, Operation, Owner } from "./operation";
 import { Room } from "./room";
@@ -92,6 +93,7 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
 
   wake(cause = this.moment): void {
     super.wake(cause);
+    followJoins(this.rules.format > 1 ? this : undefined);
     if (this.undos.length) this.undos = [];
   }
 

@@ -65,6 +65,18 @@ app.function("guesses", (ctx, catches) =>
   }),
 );
 
+app.function("repeats", (ctx, isBound) =>
+  ctx.saga(async (undo) => {
+    undo("refund", (attempt) => write(attempt, "refund"));
+    const branch = async (readsKey) => {
+      await (readsKey ? ctx.receive("go") : ctx.sleep(1));
+      const options = isBound ? { undo() {} } : { onMaxAttempts: "pause" };
+      return ctx.step("mail", (attempt) => (readsKey ? attempt.key : write(attempt, "mail")), options);
+    };
+    return (await Promise.all([branch(false), branch(true)]))[1];
+  }),
+);
+
 let hasFailed = false;
 const flakyCodec = {
   encode(payloads) {

@@ -98,6 +98,23 @@ async def guesses(ctx, catches):
 
 
 @app.function
+async def repeats(ctx, is_bound):
+    """Two branches have a step of the same name."""
+
+    async def mail(reads_key):
+        return attempt().key if reads_key else write("mail")
+
+    async def branch(reads_key):
+        await (ctx.receive("go") if reads_key else ctx.sleep(0.001))
+        options = {"undo": lambda *_: None} if is_bound else {"on_max_attempts": "pause"}
+        return await ctx.options(**options).step(mail, reads_key)
+
+    async with ctx.saga() as undo:
+        undo(write, "refund")
+        return (await asyncio.gather(branch(False), branch(True)))[1]
+
+
+@app.function
 async def starves(ctx, count, seconds):
     """Its threads keep the interpreter's lock from the event loop, as computations do, but use no processor."""
 

@@ -104,6 +104,17 @@ def test_a_compensation_that_reads_an_unknown_key_pauses_even_if_it_catches_the_
         assert site.effects(run) == ["charge"]
 
 
+@pytest.mark.parametrize("is_bound", [False, True])
+def test_a_step_without_a_safe_key_pauses_and_starts_no_compensation(site, is_bound):
+    site.worker()
+    run = site.start("repeats", is_bound)
+    site.await_effect("mail")
+    run.signal("go")
+    assert "raftoral step complete" in await_pause(site, run, "UnknownKey")
+    site.command("step", "complete", run.id, "--result", '"by hand"')
+    assert result(run) == "by hand" and site.effects(run) == ["mail"]
+
+
 def test_waiting_steps_stay_in_their_queue_by_priority_and_see_the_variables_of_their_function(site):
     site.worker(**{"threads" if site.language == "python" else "slots": 1})
     result(site.start("stages", [{"name": "first", "thread": True}]))

@@ -34,9 +34,11 @@ class Attempt:
         return step.run.key(step.id)
 
     def _lack_key(self, message: str) -> NoReturn:
-        """A compensation then pauses, even if it catches the error, because its step would otherwise stay in effect."""
+        """A bug must neither start a compensation nor skip one. So these steps pause, even if they catch the error."""
         error = UsageError(message)
-        if self._execution.step.compensation:
+        step = self._execution.step
+        chooses_pause = "RaftoralOnMaxAttempts:pause" in self._execution.task.retry_policy.non_retryable_error_types
+        if step.compensation or step.is_bound or chooses_pause or step.run.rules.is_strict:
             self._execution.unknown_key = error
         raise error
 

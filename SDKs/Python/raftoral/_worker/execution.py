@@ -26,6 +26,10 @@ _REASONS = {
     "shutdown": "the worker has shut down",
     "late": "the worker could not begin the attempt in time",
 }
+_KEY_REMEDY = (
+    "To continue this run, deploy a body that uses a key of its own and run 'raftoral step retry', "
+    "or see to the effect yourself and run 'raftoral step complete'. Guard a new name with ctx.patched"
+)
 # With this entry in its retry policy, the server leaves the timeout of an attempt to the worker.
 _OWN_TIMEOUT_ENTRY = "RaftoralOnTimeout:wait"
 # Any other attempt that still waits this long before its timeout is given back, while the server still takes it.
@@ -56,7 +60,7 @@ class Execution:
     abortion: Abortion | None = None
     runner: asyncio.Task[None] | None = None
     emitter: Emitter | None = None
-    # What a compensation has met that needs a key which nobody knows.
+    # Why the step pauses, if it has read a key that nobody knows.
     unknown_key: UsageError | None = None
     # When the body or a middleware began.
     began: float | None = None
@@ -120,7 +124,7 @@ class Execution:
         self.is_in_body = False
         self.has_returned = True
         if self.unknown_key:
-            return reports.pause("UnknownKey", str(self.unknown_key))
+            return reports.pause("UnknownKey", f"{self.unknown_key}. {_KEY_REMEDY}")
         if self.abortion and (error is not None or self.is_reported):
             return self.aborted(self.abortion)
         if error is None:

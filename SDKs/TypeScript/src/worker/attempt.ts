@@ -31,9 +31,10 @@ export class StepAttempt implements Attempt {
     return this.#lackKey(error);
   }
 
-  /** A compensation then pauses, even if it catches the error, because its step would otherwise stay in effect. */
+  /** A bug must neither start a compensation nor skip one. So these steps pause, even if they catch the error. */
   #lackKey(error: Error): never {
-    if (this.#step.isCompensation) this.#execution.unknownKey = error;
+    const { isCompensation, isBound, choosesPause, run } = this.#step;
+    if (isCompensation || isBound || choosesPause || run.rules.isStrict) this.#execution.unknownKey = error;
     throw error;
   }
 

@@ -25,6 +25,9 @@ const REASONS = {
   shutdown: "the worker has shut down",
   late: "the worker could not begin the attempt in time",
 };
+const KEY_REMEDY =
+  "To continue this run, deploy a body that uses a key of its own and run 'raftoral step retry', " +
+  "or see to the effect yourself and run 'raftoral step complete'. Guard a new name with ctx.patched";
 // With this entry in its retry policy, the server leaves the timeout of an attempt to the worker.
 const OWN_TIMEOUT_ENTRY = "RaftoralOnTimeout:wait";
 // Any other attempt that still waits this long before its timeout is given back, while the server still takes it.
@@ -46,7 +49,7 @@ export class Execution {
   readonly arrived = performance.now();
   serial = 0;
   abortion?: keyof typeof REASONS;
-  /** What a compensation has met that needs a key which nobody knows. */
+  /** Why the step pauses, if it has read a key that nobody knows. */
   unknownKey?: Error;
   /** When the body or a middleware began. */
   began?: number;
@@ -82,7 +85,7 @@ export class Execution {
       outcome = { failure: { message, stackTrace, applicationFailureInfo: { type: info?.type } } };
     }
     this.hasEnded = true;
-    if (this.unknownKey) outcome = pause("UnknownKey", this.unknownKey.message);
+    if (this.unknownKey) outcome = pause("UnknownKey", `${this.unknownKey.message}. ${KEY_REMEDY}`);
     if (outcome.failure && this.began === undefined) outcome.failure.source = UNBEGUN_SOURCE;
     try {
       if (this.emitter) await this.emitter.finish();

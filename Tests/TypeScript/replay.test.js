@@ -211,3 +211,16 @@ test("an app refuses to serve on a runtime that orders ticks differently", async
   t.mock.method(process, "nextTick", (tick, ...args) => queueMicrotask(() => tick(...args)));
   await rejects(served(t, work), /cannot replay functions/);
 });
+
+test("a race that begins with its steps keeps its winner when a deploy wraps one", async () => {
+  const quote = (wrap) => async (ctx, seen) => {
+    const first = Promise.race([wrap(work(ctx, "a")), work(ctx, "b")]);
+    await work(ctx);
+    seen.push(await first);
+    await ctx.receive("end");
+  };
+  const [run, plain, wrapped] = [new OneRun(), quote((step) => step), quote(async (step) => await step)];
+  await deployed(run, plain);
+  for (const step of run.openSteps()) run.complete(step, step.activityId);
+  for (const body of [plain, wrapped]) equal(await deployed(run, body), { answer: ["a#1"] });
+});

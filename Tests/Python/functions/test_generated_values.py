@@ -13,12 +13,13 @@ import hypothesis
 import pydantic
 import pytest
 from hypothesis import strategies as st
-from raftoral._errors import Unfit
+from raftoral._errors import Unfit, Unstorable
 from raftoral._wire import schema as pb
 from raftoral._wire.rules import FORMAT_1, FORMAT_2, STRICT, UNKNOWN
 
 from functions.generated_values import TEXTS, History, portrait, typed
 from functions.sites import IS_LONG, node_command
+from functions.validated_values import CENTS, LATER, PARTS, STRIPPED, TIMES, record_with, visible
 from support.nodes import PATIENCE
 from support.reference_data import REPOSITORY
 
@@ -61,6 +62,38 @@ def test_the_judge_finds_the_wrong_results_of_format_1():
 
     with pytest.raises(AssertionError, match="wrong result"):
         for_all(st.data(), 150, check)
+
+
+@pytest.mark.filterwarnings("ignore:Pydantic serializer warnings")
+@pytest.mark.parametrize("style", ["model", "annotated model", "whole model", "annotated dataclass", "whole dataclass"])
+def test_each_part_is_as_written_or_as_format_1_reads_it(style):
+    for seed in range(15 * SCALE):
+        drawn = random.Random(f"{style} {seed}")
+        parts = dict(zip("abc", drawn.sample(PARTS, 3), strict=True))
+        items = {name: drawn.choice(part.values) for name, part in parts.items()}
+        value = record_with(style, parts, items)
+        # Format 1 refuses the whole record for one unfit field, so it reads the others.
+        fitting = {name: part for name, part in parts.items() if part.outcome != "unfit"}
+        former = record_with(style, fitting, {name: items[name] for name in fitting})
+        former = FORMAT_1.unpack(FORMAT_1.pack(former, type(former), "it"), type(former), "it")
+        if is_nested := drawn.random() < 0.5:
+            value = pydantic.create_model("Box", orders=list[type(value)]).model_construct(orders=[value])
+        # A validator of the whole record counts as one: it is idempotent for all fields, or not at all.
+        is_idempotent = not style.startswith("whole") or not any(part in (LATER, CENTS) for part in parts.values())
+        for rules in FORMAT_2, STRICT:
+            try:
+                packed, history = rules.pack(value, type(value), "it"), History()
+            except Unstorable:
+                assert rules is STRICT and any(part.check or part.values[0] is TIMES[1] or part is STRIPPED for part in parts.values()), seed
+                continue
+            for history.is_replaying in False, True:
+                read = rules.step_result("it", packed, type(value), history)
+                for name, part in parts.items():
+                    written, validated = visible(items[name]), visible(getattr(former, name, None))
+                    allowed = {"validated": [validated], "either": [written, validated]}.get(part.outcome, [written])
+                    if (rules is STRICT or not is_idempotent) and (part.check or part is STRIPPED):
+                        allowed.append(written)
+                    assert visible(getattr(read.orders[0] if is_nested else read, name)) in allowed, (seed, name, rules.is_strict, items)
 
 
 def model_of(fields, is_dataclass):

@@ -1,11 +1,15 @@
 """Makes instances, with pydantic's validation where the stored parts do not say everything."""
 
+import contextlib
 import copy
+from collections import deque
+from collections.abc import Iterator
 from typing import Any
 
 from ..values import to_json
+from .fieldwise import each_validated, leniently_validated
 from .hints import Hint
-from .records import MISSING
+from .records import MISSING, Record, record_of
 from .shapes import Problem, ValidatorBug
 
 
@@ -19,6 +23,10 @@ class Entries:
         self.open: dict[str, Any] = {}
         self.unknown: dict[str, Any] = {}
         self.problems: dict[str, Problem] = {}
+        # What a loose reader makes of the open ones without their validators.
+        self.loose: dict[str, Any] = {}
+        # These have lost something that validation may restore.
+        self.inexact: list[str] = []
 
 
 def problem_of(error: Exception, hint: Hint) -> Problem:
@@ -47,6 +55,29 @@ def validated(hint: Hint, data: Any, value: Any = MISSING) -> Any:
     raise problem
 
 
+def _detached(item: Any) -> Any:
+    """An initializer or validator may change a container in place."""
+    return copy.copy(item) if isinstance(item, list | dict | set) else item
+
+
+def _inner_fields(value: Any) -> Iterator[tuple[Record, Any, str, Any]]:
+    """Pydantic runs the model validators of an instance again when it validates the record around it."""
+    if record := record_of(type(value)):
+        for name in record.fields:
+            if (item := getattr(value, name, MISSING)) is not MISSING and record.whole_validators:
+                yield record, value, name, _detached(item)
+            yield from _inner_fields(item)
+    elif isinstance(value, dict | list | tuple | deque):
+        for item in value.values() if isinstance(value, dict) else value:
+            yield from _inner_fields(item)
+
+
+def _put_back(fields: list[tuple[Record, Any, str, Any]]) -> None:
+    for record, value, name, item in fields:
+        if type(held := getattr(value, name)) not in (list, dict, set) or held != item:
+            record.assign(value, name, item)
+
+
 def build(hint: Hint, data: Any, entries: Entries, is_same: bool, is_loose: bool) -> Any:
     """The fields of the same class have passed its validators, and a second pass could change them."""
     record, exact = hint.record, entries.exact
@@ -54,9 +85,8 @@ def build(hint: Hint, data: Any, entries: Entries, is_same: bool, is_loose: bool
     is_whole = is_same and not entries.open and exact.keys() >= record.fields.keys()
     if is_whole and not record.has_initializer:
         return record.construct(exact)
-    # An initializer may change a container in place.
-    items = {name: copy.copy(item) if isinstance(item, list | dict | set) else item for name, item in exact.items()}
-    items |= entries.open
+    items = {name: _detached(item) for name, item in exact.items()} | entries.open
+    inner = list(_inner_fields(items)) if is_same else []
     if entries.open:
         items = {name: items[name] for name in (*record.fields, *items) if name in items}
     absent = [name for name, field in record.fields.items() if field.is_required and name not in items]
@@ -69,8 +99,17 @@ def build(hint: Hint, data: Any, entries: Entries, is_same: bool, is_loose: bool
         has_only_grown = is_same and record.is_pydantic and not (entries.open or entries.unknown or absent or record.excluded)
         if not (is_whole or has_only_grown or is_same and is_loose and may_bypass and (record.is_table or not absent)):
             raise
+        if entries.open:
+            checked = each_validated(hint, items, exact)
+            _put_back(inner)
+            items = checked | {name: item for name, item in entries.loose.items() if checked[name] is items[name]}
         value = record.construct(items)
+        if entries.open and hint.may_normalize:
+            # The copy keeps the validators of the whole record from changing exact parts in place.
+            with contextlib.suppress(TypeError):
+                value = leniently_validated(hint, copy.deepcopy(items), items)
     if is_same:
+        _put_back(inner)
         for name, item in exact.items():
             record.assign(value, name, item)
     return value

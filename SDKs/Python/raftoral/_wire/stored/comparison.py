@@ -70,6 +70,7 @@ def _parts(value: Any, read: Any, converted: Container[object]) -> Iterable[tupl
         for name in record.unstored_names(state):
             if type(state[name]) is not type(kept := read_state.get(name, MISSING)) or state[name] != kept:
                 raise NotStored("is not stored", name)
+        state = {name: item for name, item in state.items() if (id(read), name) not in converted}
         return zip(state, state.values(), map(read_state.get, state, itertools.repeat(MISSING)), strict=True)
     if id(read) in converted or isinstance(value, Iterator):
         return ()

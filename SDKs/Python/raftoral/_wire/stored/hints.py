@@ -187,6 +187,11 @@ class Hint:
         return frozenset(name for one in self.records if one.record for name in one.record.derived.values())
 
     @functools.cached_property
+    def reorders_keys(self) -> bool:
+        """Pydantic sorts the keys of a `TypedDict` by their declaration."""
+        return any(member.is_typed_dict for hint in self._reachable() for member in hint.members)
+
+    @functools.cached_property
     def has_labels(self) -> bool:
         members = [member for hint in self._reachable() for member in hint.members]
         classes = [cls for member in members for cls in (member.cls, *map(type, member.literals)) if cls]
@@ -206,6 +211,12 @@ class Hint:
                 if is_users or any(map(part.get, ("now_op", "post_init", "custom_init"))):
                     return True
         return False
+
+    @functools.cached_property
+    def may_normalize(self) -> bool:
+        """Whether its validation may change a value that already has the right types."""
+        schema = repr(self.adapter.core_schema) if self.reads_json else ""
+        return bool(schema) and (self.may_expire or any(rule in schema for rule in ("to_lower", "to_upper", "strip_whitespace")))
 
     @functools.cached_property
     def adapter(self) -> Any:

@@ -32,7 +32,7 @@ def write(value: object, hint: Hint | None, is_strict: bool) -> Stored:
         text = to_json(value)
         if hint is None or hint.is_any or hint.source is type(value) or _needs_no_notes(value, text, hint):
             return Stored(text)
-    writer = Writer()
+    writer = Writer(normalizes=not is_strict)
     data, root = writer.split(value)
     text = to_json(data)
     notes: dict[str, Any] = {"shapes": list(writer.table), "root": root}

@@ -1,6 +1,7 @@
 """Makes a value of its data, its shapes and a hint. Only the hint supplies the user's classes."""
 
 import contextlib
+import copy
 import functools
 import json
 from collections import defaultdict
@@ -9,10 +10,12 @@ from enum import Enum
 from typing import Any
 
 from .building import Entries, build, validated
+from .fieldwise import leniently_validated
 from .hints import ANY, Hint, hint_of
 from .labels import labels_of, member_named
+from .normalizing import is_changed, with_zones
 from .records import CACHED_TYPE_COUNT_MAX, MISSING, lineage
-from .shapes import BINARY, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, OtherClass, Problem, Shape, spread
+from .shapes import BINARY, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, OtherClass, Problem, Shape, is_plain, spread
 
 # The name of a stored class comes from outside.
 _CACHED_NAME_LENGTH_MAX = 500
@@ -59,8 +62,13 @@ class Reader:
         # What may be read otherwise than it was meant.
         self.doubts: list[Problem] = []
         self.conversion_count = 0
+        # The parts that have lost something, although no hint has converted them.
+        self.inexact_count = 0
+        # Within an unfit field of a loose record, only the unfit parts stay as they were written.
+        self.keeps_unfit = False
         # By id: what the hint has made of JSON's types. By name: the classes for which it asks for another.
-        self.converted: dict[int | str, object] = {}
+        # By a record's id and a name: the fields that are normalized.
+        self.converted: dict[object, object] = {}
         # By id: the records that may have taken defaults, and whether their own class has written them.
         self.incomplete: dict[int, bool] = {}
         # By id: the instances whose class the shapes have decided.
@@ -70,12 +78,15 @@ class Reader:
         try:
             return self.read(data, index, hint)
         except Problem as problem:
+            if self.keeps_unfit and not problem.forbids_guess:
+                self.conversion_count += 1
+                return Reader({"shapes": self.table}, True).read(data, index, ANY)
             raise problem.within(key) from None
 
     def read(self, data: Any, index: int, hint: Hint) -> Any:
         if self.is_checked or not hint.constrained:
             return self.unconstrained(data, index, hint)
-        value, count = MISSING, self.conversion_count
+        value, count, inexact_count = MISSING, self.conversion_count, self.inexact_count
         try:
             value = self.unconstrained(data, index, hint)
         except Problem as problem:
@@ -84,8 +95,10 @@ class Reader:
         if value is not MISSING and not hint.adapter:
             return value
         self.has_validated = True
+        if inexact_count != self.inexact_count and hint.may_normalize and not hint.records:
+            return validated(hint, data)
         checked = validated(hint, data, value if index or count == self.conversion_count else MISSING)
-        if type(checked) is type(value) and checked == value:
+        if type(checked) is type(value) and checked == value and not is_changed(value, checked, hint):
             return value
         return self.conversion(checked, PLAIN if type(checked) is type(value) else index)
 
@@ -98,10 +111,15 @@ class Reader:
             if type(data) is list and hint.cls is list and set(map(type, data)) <= hint.part(0).atoms:
                 return data
         kind, *details = shape = self.table[index] if index else _PLAIN_SHAPES[type(data)]
+        if kind in ("inexact", "normalized"):
+            self.inexact_count += kind == "inexact"
+            return self.unconstrained(data, details[0], hint)
         if kind in SCALARS:
             value = SCALARS[kind][1](data, *details)
             if type(value) not in hint.classes and hint.admits_any and not any(one.admits(type(value)) for one in hint.members):
-                return value if self.restores_any or kind == "float" or details == [BINARY] else data
+                is_restored = self.restores_any or kind == "float" or details == [BINARY]
+                self.inexact_count += not is_restored
+                return value if is_restored else data
             return self.scalar(value, data, index, hint)
         if kind in SEQUENCES or kind in MAPPINGS:
             return self.container(data, index, shape, hint)
@@ -141,18 +159,19 @@ class Reader:
     def best(self, members: list[Hint], read: Callable[[Hint], Any]) -> Any:
         """Takes the first member that needs the fewest conversions."""
         start, readings, problems = self.conversion_count, [], []
+        inexact_count = self.inexact_count
         for member in members:
             try:
                 value = read(member)
                 if self.conversion_count == start:
                     return value
-                readings.append((self.conversion_count, value))
+                readings.append((self.conversion_count, self.inexact_count, value))
             except Problem as problem:
                 problems.append(problem)
-            self.conversion_count = start
+            self.conversion_count, self.inexact_count = start, inexact_count
         if not readings:
             raise problems[0]
-        self.conversion_count, value = min(readings, key=lambda reading: reading[0])
+        self.conversion_count, self.inexact_count, value = min(readings, key=lambda reading: reading[0])
         return value
 
     def container(self, data: Any, index: int, shape: Shape, hint: Hint) -> Any:
@@ -165,6 +184,7 @@ class Reader:
                     raise
         if hint.admits_any:
             bare = ("list", shape[1]) if kinds is SEQUENCES else ("dict", *shape[1:3])
+            self.inexact_count += not self.restores_any and bare[0] != shape[0]
             return read(data, shape if self.restores_any else bare, ANY)
         # The container changes its class, and its items keep theirs.
         if index or not hint.reads_json:
@@ -314,9 +334,13 @@ class Reader:
         if self.classes and not getattr(record.cls, "__parameters__", ()):
             self.classes = None
         name_of, extra = record.name_of, ANY if record.allows_extras else None
+        normalized = []
         for (key, part), index in zip(stored.items(), spread(shapes, len(stored)), strict=True):
             name = name_of.get(key, key)
             field = hints.get(name, extra)
+            if index and (shape := self.table[index])[0] == "normalized":
+                part, index = (json.loads(shape[2]), shape[3]) if is_same else (part, shape[1])
+                normalized.append(name)
             if field is None:
                 entries.unknown[key] = part
             elif not index and type(part) in field.atoms:
@@ -328,7 +352,12 @@ class Reader:
                 self.field(entries, name, part, index, field, hint)
         self.is_checked, self.classes = outer
         self.has_validated |= record.has_unchecked_rules
-        value = build(hint, data, entries, is_same and (self.is_accepted or not record.has_unchecked_rules), self.is_loose)
+        is_trusted = is_same and (self.is_accepted or not record.has_unchecked_rules)
+        if is_trusted and entries.inexact and hint.may_normalize:
+            self.restore(entries, data, hint)
+        value = build(hint, data, entries, is_trusted, self.is_loose)
+        for name in normalized:
+            self.converted[id(value), name] = value
         if record.is_model and unset:
             keys = list(stored)
             record.given_names(value).difference_update(record.name_of.get(keys[at], keys[at]) for at in unset)
@@ -336,8 +365,27 @@ class Reader:
             self.incomplete[id(value)] = is_same
         return value
 
+    def restore(self, entries: Entries, data: Any, hint: Hint) -> None:
+        """A field that cannot come back exactly becomes what the validation of its class makes of the data."""
+        assert hint.record
+        # Pydantic cannot read the form of binary bytes.
+        is_lenient = self.is_loose or "forms" in self.notes
+        try:
+            former = validated(hint, data)
+        except Problem:
+            if not is_lenient:
+                raise
+            stored = {"root": data} if hint.record.is_root else data
+            named = {hint.record.name_of[key]: part for key, part in stored.items() if key in hint.record.name_of}
+            former = leniently_validated(hint, copy.deepcopy(named))
+        for name in entries.inexact:
+            item = getattr(former, name, entries.exact[name])
+            # A field that its own validator refuses has stayed JSON.
+            if not (is_lenient and is_plain(item)):
+                entries.exact[name] = with_zones(entries.exact[name], item) if hint.fields.get(name, ANY).records else item
+
     def field(self, entries: Entries, name: str, data: Any, index: int, hint: Hint, owner: Hint) -> None:
-        count, kind = self.conversion_count, self.table[index][0]
+        count, inexact_count, kind = self.conversion_count, self.inexact_count, self.table[index][0]
         if kind == "custom":
             entries.open[name] = data
             return
@@ -347,9 +395,18 @@ class Reader:
             self.conversion_count = count + 1
             entries.open[name] = data
             entries.problems[name] = problem
+            if self.is_loose and not problem.forbids_guess:
+                outer, self.keeps_unfit = self.keeps_unfit, True
+                with contextlib.suppress(Problem):
+                    entries.loose[name] = self.part(name, data, index, hint)
+                self.keeps_unfit = outer
             return
-        if count == self.conversion_count:
+        # The validators in the hint of a plain dataclass's field have just run, and must not run on their own outcome.
+        if count == self.conversion_count or index and not self.is_checked and hint.may_expire:
             entries.exact[name] = value
+            if inexact_count != self.inexact_count:
+                entries.inexact.append(name)
         else:
+            entries.loose[name] = value
             # The field's validator may convert in another way than its type does.
             entries.open[name] = data if not index and owner.reads_json else value

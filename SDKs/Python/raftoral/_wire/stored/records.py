@@ -120,12 +120,17 @@ class Record:
         return {name: self.qualified(name) for name in names - self.fields.keys() if name[0] != "_"}
 
     @functools.cached_property
+    def whole_validators(self) -> list[Any]:
+        """Pydantic's model validators that get an instance."""
+        declared = getattr(getattr(self.cls, "__pydantic_decorators__", None), "model_validators", {})
+        return [one for one in declared.values() if one.info.mode != "before"]
+
+    @functools.cached_property
     def may_derive_private(self) -> bool:
         """Whether an instance that is made without validation may lack private state."""
         if self.is_table or not getattr(self.cls, "__private_attributes__", None):
             return False
-        validators = self.cls.__pydantic_decorators__.model_validators.values()
-        return self.cls.__pydantic_custom_init__ or any(one.info.mode != "before" for one in validators)
+        return bool(self.cls.__pydantic_custom_init__ or self.whole_validators)
 
     def qualified(self, name: str) -> str:
         return f"{generic_origin(self.cls).__name__}.{name}"

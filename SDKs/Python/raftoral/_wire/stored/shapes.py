@@ -10,6 +10,8 @@ The shapes of one value form a table, and refer to each other by index. Each is 
 | a key of `SEQUENCES` | the shapes of the items; for a deque, its bound |
 | a key of `MAPPINGS` | the shapes of the items and of the keys; for a defaultdict, its factory |
 | key | the shape of a key that is no string; its JSON, unless that is the key's text |
+| inexact | the shape of a part that has lost its zone or factory, which a validator may restore |
+| normalized | the shape of a field; the JSON and the shape of what the validation of its class makes of it |
 | class | its `lineage` |
 | record, root | its class, the shapes of its entries, the positions of the unset ones, and names that its class cannot know |
 | object | its class, the shape of its data, and its `labels_of` |
@@ -72,6 +74,11 @@ ATOMS = frozenset({str, int, bool, type(None)})
 
 def spread(shapes: Sequence[int], count: int) -> Sequence[int]:
     return [shapes[0]] * count if len(shapes) == 1 else shapes
+
+
+def has_zone_rules(value: datetime | time) -> bool:
+    """Whether its zone is more than a fixed offset."""
+    return value.tzinfo is not None and value.tzinfo.utcoffset(None) is None
 
 
 def unboxed(value: Any) -> Any:

@@ -2,21 +2,36 @@
 
 import base64
 import contextlib
+import copy
 import json
 import math
 import re
 import zoneinfo
-from collections import defaultdict, deque
+from collections import ChainMap, defaultdict, deque
 from collections.abc import Iterable, Iterator
 from datetime import datetime, time
 from enum import Enum
-from typing import Any
+from typing import Any, cast
 
 from ..values import HAS_PYDANTIC, check_secret, jsonable, to_json
 from .hints import hint_of
 from .labels import labels_of
+from .normalizing import normalized
 from .records import MISSING, Record, lineage, record_of
-from .shapes import ATOMS, BINARY, ENCODINGS, FACTORIES, MAPPINGS, PLAIN, SCALARS, SEQUENCES, Problem, Shape, unboxed
+from .shapes import (
+    ATOMS,
+    BINARY,
+    ENCODINGS,
+    FACTORIES,
+    MAPPINGS,
+    PLAIN,
+    SCALARS,
+    SEQUENCES,
+    Problem,
+    Shape,
+    has_zone_rules,
+    unboxed,
+)
 
 _SCALAR_KINDS = {cls: kind for kind, (cls, _) in SCALARS.items()}
 _CONTAINER_KINDS = {cls: kind for kind, cls in (SEQUENCES | MAPPINGS).items()}
@@ -32,6 +47,10 @@ def _folded(shapes: Iterable[int]) -> tuple[int, ...]:
     return each if len(set(each)) > 1 else each[:1]
 
 
+def _zone_key(value: datetime | time) -> str | None:
+    return value.tzinfo.key if isinstance(value.tzinfo, zoneinfo.ZoneInfo) else None
+
+
 def _is_alias(key: object, name: object) -> bool:
     """The alias generator of a model also respells the fields of the dataclasses and typed dictionaries within it."""
     return type(key) is str and type(name) is str and re.sub("[-_]", "", key).lower() == name.replace("_", "").lower()
@@ -40,8 +59,12 @@ def _is_alias(key: object, name: object) -> bool:
 class Writer:
     """`given` is what the serializer of an enclosing model has made of a part. It stays, because it may hide something."""
 
-    def __init__(self, has_text_bytes: bool = True, may_consume: bool = True) -> None:
+    def __init__(self, has_text_bytes: bool = True, may_consume: bool = True, normalizes: bool = False) -> None:
         self.has_text_bytes, self.may_consume = has_text_bytes, may_consume
+        self.normalizes = normalizes
+        # By the id of a record: its normalized copy. The originals are held, so that no id is reused.
+        self.copies: dict[int, Any] = {}
+        self.originals: list[object] = []
         self.table: dict[Shape, int] = {("json",): PLAIN}
         self.classes: dict[int, type] = {}
         # The paths and kinds of what JSON has no form for. The SDKs of other languages read these.
@@ -76,7 +99,9 @@ class Writer:
                 raise _Custom
             return value, PLAIN
         if kind := _SCALAR_KINDS.get(cls):
-            return self.scalar(kind, value, given)
+            data, shape = self.scalar(kind, value, given)
+            loses_zone = cls in (datetime, time) and has_zone_rules(value) and not _zone_key(value)
+            return data, self.shape("inexact", shape) if loses_zone else shape
         if kind := _CONTAINER_KINDS.get(cls):
             return self.mapping(kind, value, given) if kind in MAPPINGS else self.sequence(kind, value, given)
         if HAS_PYDANTIC and not isinstance(value, Enum) and (record := record_of(cls)):
@@ -121,7 +146,7 @@ class Writer:
                 return self.binary(kind, value)
             choices = [(encoding,) for encoding in ENCODINGS]
         elif isinstance(value, datetime | time):
-            zone = value.tzinfo.key if isinstance(value.tzinfo, zoneinfo.ZoneInfo) else None
+            zone = _zone_key(value)
             if zone or value.fold:
                 choices = [(zone or "", value.fold)]
         if given is MISSING:
@@ -166,7 +191,8 @@ class Writer:
         if kind == "dict" and not any(items.values()) and not any(keys.values()):
             return data, PLAIN
         factory = [name for name, cls in FACTORIES.items() if isinstance(value, defaultdict) and value.default_factory is cls]
-        return data, self.shape(kind, _folded(items.values()), _folded(keys.values()), *factory)
+        shape = self.shape(kind, _folded(items.values()), _folded(keys.values()), *factory)
+        return data, self.shape("inexact", shape) if kind == "defaultdict" and not factory else shape
 
     def key(self, key: Any, given: Any) -> tuple[str, int]:
         form_count = len(self.forms)
@@ -232,9 +258,32 @@ class Writer:
             shapes.append(shape)
             if name not in given_names:
                 unset.append(position)
+        if self.normalizes and hint_of(record.cls).may_normalize:
+            self.normalize(record, value, written, [name_of.get(key, key) for key in written], shapes)
         names = () if name_of is record.name_of else name_of.values()
         shape = self.shape("root" if record.is_root else "record", self.named(record.cls), _folded(shapes), tuple(unset), *names)
         return written["root"] if record.is_root else written, shape
+
+    def normalize(self, record: Record, value: Any, written: dict[str, Any], names: list[str], shapes: list[int]) -> None:
+        """The outcome is stored, so that no replay depends on the validators. The data stays, for readers with other hints."""
+        depth, form_count, memo = len(self.path), len(self.forms), cast(Any, ChainMap({}, self.copies))
+        self.normalizes = False
+        # What cannot be copied or compared comes back as it was written.
+        with contextlib.suppress(Exception):
+            items = {name: getattr(value, name) for name in names if name in record.fields}
+            data = written["root"] if record.is_root else dict(zip(names, written.values(), strict=True))
+            if changed := normalized(hint_of(record.cls), data, items, lambda part: copy.deepcopy(part, memo)):
+                self.originals.append(value)
+                self.copies[id(value)] = twin = record.construct(copy.deepcopy(items, memo) | changed)
+                # Its serializers still apply, because they may hide something.
+                dumped = self.dumped(record, twin)
+                given = {"root": dumped} if record.is_root else {record.name_of[key]: part for key, part in dumped.items()}
+                for position, name in enumerate(names):
+                    if name in changed and shapes[position] != self.table.get(("custom",)):
+                        part, shape = self.field(name, changed[name], given[name])
+                        shapes[position] = self.shape("normalized", shapes[position], to_json(part).decode(), shape)
+        self.normalizes = True
+        del self.path[depth:], self.forms[form_count:]
 
     def field(self, key: str | None, item: Any, given: Any) -> Written:
         depth, form_count = len(self.path), len(self.forms)

@@ -22,8 +22,9 @@ def own_namespace(site, *limits):
 
 def test_12_memory_stays_flat_with_many_waiting_runs(site, monkeypatch):
     if not IS_LONG:
-        # Node.js would still be growing its space for new objects.
+        # V8 would still be growing its space for new objects.
         monkeypatch.setenv("NODE_OPTIONS", "--max-semi-space-size=1")
+        monkeypatch.setenv("DENO_V8_FLAGS", "--max-semi-space-size=1")
     worker = site.worker(cache=site.options["cache"] // (1 if IS_LONG else 10))
     waiting = site.app.remote("waiting", queue=site.queue)
 
